@@ -40,6 +40,7 @@ SERVICES = {
 # Systems Manager has many services in one.
 OF_SSM = re.compile("Parameter|^(AddTagsToResource|RemoveTagsFromResource|ListTagsForResource)$")
 OF_EC2 = re.compile(
+    "VpcPeeringConnection|DhcpOptions|ManagedPrefixList|"
     "NatGatewayAddress$|^DescribeVpcEndpointServices$|"
     "SecurityGroup|^[A-Z][a-z]+(Vpc|Subnet|Route|RouteTable|NetworkAcl|(EgressOnly)?InternetGateway|NatGateway|Address|VpcEndpoint|KeyPair"
     "|LaunchTemplate|FlowLog|Tag)(e?s)?(Attribute|CidrBlock|Association|Entry|Versions?)?$"

@@ -29,6 +29,14 @@ pub(crate) fn register(config: &Config, container_instance_id: &str) -> Register
             .subnet
             .map(|subnet| ("roadstead.bridge-subnet".to_owned(), subnet.to_string())),
     );
+    // An EBS volume that is larger than every host's disk is rejected.
+    let disk = Some(share_of_disk(&config.data_dir, 100)).filter(|bytes| *bytes != u64::MAX);
+    attributes.extend(disk.map(|bytes| {
+        (
+            "roadstead.disk-gib".to_owned(),
+            bytes.div_ceil(1 << 30).to_string(),
+        )
+    }));
     let host_name = nix::unistd::gethostname().unwrap_or_default();
     Register {
         volume_copies: Vec::new(),

@@ -24,6 +24,7 @@
 //! change  event_bus  display        names for the audit log; EventBridge events; names of hosts for people
 //! format                            which commands an older server would misread
 //! state                             `ClusterState`, commands, events, documents and all other stored types
+//! difference                        the settings of AWS that have no effect, or are rejected
 //! advice  arn  policy               `ctl` commands in messages; ARNs; IAM policies
 //! bucket_url  calendar              S3 URLs; cron and rate expressions
 //! id  time  resources  rejection    names and IDs; timestamps; CPU, memory and ports; errors
@@ -44,6 +45,7 @@ pub mod change;
 pub mod cost;
 pub mod delegation;
 pub mod deployment;
+pub mod difference;
 mod display;
 pub mod event_bus;
 pub mod fitness;

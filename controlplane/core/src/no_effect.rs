@@ -1,9 +1,11 @@
 //! Lists the stored settings that have no effect here, for `ctl doctor`.
 
+mod accepted;
 mod listeners;
 
 use crate::ClusterState;
 use crate::alarm::Action;
+use crate::difference::{self, Difference};
 use crate::event_bus::Pattern;
 use crate::network::vpc::SubnetPlacement;
 use crate::scaling::alarm_rule;
@@ -18,29 +20,22 @@ use crate::state::document::monitoring::ExecLogging;
 use crate::state::document::repository::Repository;
 use crate::state::document::security_group::{Peer, SecurityGroup};
 use crate::state::document::sns::{Topic, topic_name};
-use crate::state::document::vpc::{Subnet, Vpc};
+use crate::state::document::vpc::{PrefixList, Subnet, Vpc};
 use crate::state::document::waf::WebAcl;
 use crate::state::document::zone::Zone;
-use crate::state::document::{DocumentKind, kms, readable};
+use crate::state::document::{DocumentKind, find, kms, readable};
 use crate::state::service::{Service, ServiceStatus};
 use crate::state::settings::efs::Assumption;
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct Note {
-    pub setting: &'static str,
-    /// The actual behaviour.
-    pub behaviour: &'static str,
+    pub difference: &'static Difference,
     pub resources: Vec<String>,
 }
 
-fn note(
-    setting: &'static str,
-    behaviour: &'static str,
-    resources: impl Iterator<Item = String>,
-) -> Note {
+fn note(difference: &'static Difference, resources: impl Iterator<Item = String>) -> Note {
     Note {
-        setting,
-        behaviour,
+        difference,
         resources: resources.collect(),
     }
 }
@@ -55,6 +50,7 @@ pub fn notes(state: &ClusterState) -> Vec<Note> {
         .chain(notifications(state))
         .chain(file_systems(state))
         .chain(listeners::security_policies(state))
+        .chain(accepted::notes(state))
         .chain(other_settings(state));
     all.filter(|note| !note.resources.is_empty()).collect()
 }
@@ -69,8 +65,7 @@ fn whole_resources(state: &ClusterState) -> Vec<Note> {
     };
     vec![
         note(
-            "route tables, gateways and VPC endpoints",
-            "Tasks in every subnet reach other networks through their host. Use egress rules in security groups to restrict that.",
+            &difference::ROUTES,
             names(&[
                 Kind::RouteTable,
                 Kind::InternetGateway,
@@ -79,14 +74,9 @@ fn whole_resources(state: &ClusterState) -> Vec<Note> {
                 Kind::VpcEndpoint,
             ]),
         ),
+        note(&difference::ELASTIC_IPS, names(&[Kind::ElasticIp])),
         note(
-            "elastic IPs",
-            "Their addresses are placeholders. Outbound connections come from the task's host.",
-            names(&[Kind::ElasticIp]),
-        ),
-        note(
-            "Auto Scaling groups and their launch settings",
-            "No instances are launched, so their security groups, scaling policies, schedules and hooks do not apply. Tasks run on the hosts that you have joined.",
+            &difference::AUTO_SCALING_GROUPS,
             names(&[
                 Kind::AutoScalingGroup,
                 Kind::LaunchTemplate,
@@ -95,15 +85,12 @@ fn whole_resources(state: &ClusterState) -> Vec<Note> {
                 Kind::KeyPair,
             ]),
         ),
+        note(&difference::FLOW_LOGS, names(&[Kind::FlowLog])),
+        note(&difference::DASHBOARDS, names(&[Kind::Dashboard])),
+        note(&difference::DHCP_OPTIONS, names(&[Kind::DhcpOptions])),
         note(
-            "VPC flow logs",
-            "No traffic is recorded.",
-            names(&[Kind::FlowLog]),
-        ),
-        note(
-            "CloudWatch dashboards",
-            "They are not displayed. Use the console or Grafana.",
-            names(&[Kind::Dashboard]),
+            &difference::SUBSCRIPTION_FILTERS,
+            names(&[Kind::SubscriptionFilter]),
         ),
     ]
 }
@@ -159,35 +146,29 @@ fn notifications(state: &ClusterState) -> [Note; 6] {
     });
     [
         note(
-            "alarms that cannot be evaluated",
-            "They never fire. `ctl alarm describe` shows the reason.",
+            &difference::UNEVALUATED_ALARMS,
             broken.map(|alarm| alarm.name),
         ),
         note(
-            "resource policies of CloudWatch Logs",
-            "They grant nothing. A rule writes to a log group if the author of its target may.",
+            &difference::LOG_RESOURCE_POLICIES,
             state
                 .documents_of(DocumentKind::LogPolicy)
                 .map(|(name, _)| name.to_owned()),
         ),
         note(
-            "alarm actions without a recipient",
-            "They name a resource in AWS, an Auto Scaling group's policy, or an SNS topic without subscriptions. Subscribe to the topic, or run `ctl notify add`.",
+            &difference::ALARM_RECIPIENTS,
             unheard.map(|alarm| alarm.name),
         ),
         note(
-            "EventBridge rules for other services",
-            "Only ECS's task, instance, deployment and service events are sent.",
+            &difference::FOREIGN_EVENT_RULES,
             foreign.map(|rule| rule.name.clone()),
         ),
         note(
-            "roles and retry policies of rules and schedules",
-            "The permissions of the target's author are checked instead of its role. A scheduled run waits for room for an hour. An event is offered to its target once.",
+            &difference::EVENT_TARGET_OPTIONS,
             retrying.chain(schedules.map(|schedule| schedule.name)),
         ),
         note(
-            "delivery policies, display names, logging and signatures of SNS topics",
-            "Messages are unsigned, and are retried for 6 hours. Failures appear in `ctl status`.",
+            &difference::TOPIC_OPTIONS,
             tuned.map(|topic| topic.name.clone()),
         ),
     ]
@@ -211,13 +192,11 @@ fn file_systems(state: &ClusterState) -> [Note; 3] {
         .contains(&Assumption::TrustedUsers);
     [
         note(
-            "sharing of local EFS file systems between hosts",
-            "All tasks that use one run on the same host. To spread them, run `ctl setting set efs-export HOST:/PATH` and create a new file system.",
+            &difference::LOCAL_EFS,
             ids(&|system| hosts > 1 && system.storage == Storage::Local),
         ),
         note(
-            "performance, throughput, zone and lifecycle of EFS file systems",
-            "Speed and availability are those of the disk or NFS server.",
+            &difference::EFS_PERFORMANCE,
             ids(&|system| {
                 system.performance_mode != "generalPurpose"
                     || system.throughput_mode != "bursting"
@@ -226,8 +205,7 @@ fn file_systems(state: &ClusterState) -> [Note; 3] {
             }),
         ),
         note(
-            "POSIX users of EFS access points",
-            "Containers access files as their own user, because efs-assume includes trusted-users.",
+            &difference::EFS_POSIX_USERS,
             ids(&|system| {
                 trusts_users
                     && system
@@ -254,20 +232,17 @@ fn capacity_providers(state: &ClusterState) -> Vec<Note> {
     driven.retain(|provider| provider.group.managed_draining.as_deref() == Some("DISABLED"));
     vec![
         note(
-            "managed scaling of capacity providers without a driver",
-            "No hosts are added or removed. Configure a driver on the servers: see docs/guides/host-scaling.md.",
+            &difference::MANAGED_SCALING,
             manual.into_iter().map(|provider| provider.name),
         ),
         note(
-            "managedInstancesProvider of capacity providers",
-            "Its instance requirements, storage, roles, subnets and security groups do not apply. Tasks run on the hosts that you join or that a driver adds.",
+            &difference::MANAGED_INSTANCES,
             readable::<CapacityProvider>(state)
                 .into_iter()
                 .filter_map(|provider| provider.managed_instances.map(|_| provider.name)),
         ),
         note(
-            "disabled managedDraining of capacity providers",
-            "Roadstead always drains a host before it removes it.",
+            &difference::MANAGED_DRAINING,
             driven.into_iter().map(|provider| provider.name),
         ),
     ]
@@ -298,54 +273,42 @@ fn document_settings(state: &ClusterState) -> Vec<Note> {
     let certificates = readable::<Order>(state).into_iter().filter_map(|order| {
         (order.dns?.key_algorithm? != KEY_ALGORITHM).then(|| order.domains.join(" "))
     });
+    let is_own_list = |id: &str| find::<PrefixList>(state, id).is_ok_and(|list| list.is_some());
     vec![
         note(
-            "IPv6, public IP and DNS options of VPCs and subnets",
-            "Every task has a private IPv4 address and a DNS resolver.",
+            &difference::VPC_OPTIONS,
             vpcs.map(|vpc| vpc.id)
                 .chain(subnets.map(|subnet| subnet.id)),
         ),
         note(
-            "triggers of CodeDeploy deployment groups",
-            "No SNS messages are sent.",
+            &difference::DEPLOYMENT_TRIGGERS,
             groups.map(|group| group.key()),
         ),
         note(
-            "metrics, sampled requests and Count rules of web ACLs",
-            "Only blocked requests are counted and logged, with the reason web_acl.",
+            &difference::WAF_METRICS,
             readable::<WebAcl>(state)
                 .into_iter()
                 .filter(|acl| acl.content.observes_requests())
                 .map(|acl| acl.name),
         ),
         note(
-            "security group rules for prefix lists",
-            "They allow no traffic. Add rules for the address ranges.",
+            &difference::AWS_PREFIX_LISTS,
             readable::<SecurityGroup>(state)
                 .into_iter()
                 .filter(|group| {
                     group
                         .rules
                         .iter()
-                        .any(|rule| matches!(rule.peer, Peer::PrefixList(_)))
+                        .any(|rule| matches!(&rule.peer, Peer::PrefixList(id) if !is_own_list(id)))
                 })
                 .map(|group| group.id),
         ),
+        note(&difference::EXEC_LOGGING, clusters.map(|exec| exec.cluster)),
         note(
-            "ECS Exec logging",
-            "The audit log records the start of each session, but not its output.",
-            clusters.map(|exec| exec.cluster),
-        ),
-        note(
-            "EvaluateTargetHealth of alias records",
-            "An alias resolves even if its target is unhealthy.",
+            &difference::ALIAS_TARGET_HEALTH,
             aliases.map(|record| record.name),
         ),
-        note(
-            "KeyAlgorithm of certificates",
-            "Requested certificates have ECDSA P-256 keys. Import a certificate to use another key type.",
-            certificates,
-        ),
+        note(&difference::CERTIFICATE_KEY_ALGORITHM, certificates),
     ]
 }
 
@@ -373,13 +336,11 @@ fn unused_keys(state: &ClusterState) -> [Note; 2] {
         .filter(|repository| repository.encryption.encryption_type.starts_with("KMS"));
     [
         note(
-            "KeyId of parameters",
-            "They are encrypted with the control plane's key. Create the KMS key here, and store them again as SecureString.",
+            &difference::PARAMETER_KEYS,
             parameters.map(|parameter| parameter.written.clone()),
         ),
         note(
-            "KMS encryption of repositories and other storage",
-            "The data is not encrypted. Encrypt the disks and buckets, and run `ctl setting set encrypted-disks true`.",
+            &difference::ENCRYPTION_AT_REST,
             repositories
                 .map(|repository| repository.name)
                 .chain(groups.map(|(name, _)| name.clone()))
@@ -406,8 +367,7 @@ fn other_settings(state: &ClusterState) -> Vec<Note> {
     });
     vec![
         note(
-            "availability zones of subnets",
-            "No host is in these zones, so the tasks run on any host. Set the hosts' ecs.availability-zone attribute.",
+            &difference::SUBNET_ZONES,
             services(&|service| {
                 let placement = SubnetPlacement::new(
                     state,
@@ -418,8 +378,7 @@ fn other_settings(state: &ClusterState) -> Vec<Note> {
             }),
         ),
         note(
-            "assignPublicIp of services",
-            "Tasks have no public address. Clients reach them through a load balancer.",
+            &difference::PUBLIC_IPS,
             services(&|service| {
                 service
                     .spec
@@ -430,28 +389,21 @@ fn other_settings(state: &ClusterState) -> Vec<Note> {
             }),
         ),
         note(
-            "type, performance, role and tags of EBS volumes",
-            "Each task gets a directory on its host's disk. Its size is a limit, and reserves no space.",
+            &difference::EBS_OPTIONS,
             services(&|service| !service.spec.settings.volumes.is_empty()),
         ),
         note(
-            "role of services",
-            "Targets are registered without a role.",
+            &difference::SERVICE_ROLES,
             services(&|service| service.spec.settings.role.is_some()),
         ),
         note(
-            "algorithm, slow start, zone preference and capacity of UDP target groups",
-            "New UDP flows are assigned to all healthy targets in turn, and never wait in a queue.",
+            &difference::UDP_OPTIONS,
             state
                 .target_groups
                 .values()
                 .filter(|group| group.spec.has_settings_that_udp_ignores())
                 .map(|group| group.name.to_string()),
         ),
-        note(
-            "load balancer attributes",
-            "Logs are not delivered to S3, and HTTP handling is fixed. See docs/guides/load-balancer/differences.md.",
-            attributes,
-        ),
+        note(&difference::LOAD_BALANCER_ATTRIBUTES, attributes),
     ]
 }

@@ -15,7 +15,7 @@ pub mod document;
 pub mod encoding;
 pub mod environment_file;
 pub mod event;
-mod host_pool;
+pub mod host_pool;
 pub mod join;
 pub mod keys;
 pub mod limits;

@@ -85,6 +85,23 @@ test.is_blocked_from("www.corp.test:8001")
 route53.associate_vpc_with_hosted_zone(HostedZoneId=zone, VPC={"VPCId": staging})
 test.reaches(web, "www.corp.test:8001")
 
+# Peering opens one pair of VPCs, and a prefix list stands for its ranges.
+tools = ec2.create_vpc(CidrBlock="10.1.0.0/16")["Vpc"]["VpcId"]
+admin = Service("admin", tools, "10.1.1.0/24", 8004)
+eventually("ctl target-group health admin", " healthy")
+ranges = ec2.create_managed_prefix_list(PrefixListName="tools", AddressFamily="IPv4", MaxEntries=1, Entries=[{"Cidr": "10.1.0.0/16"}])["PrefixList"]
+permission = {"IpProtocol": "tcp", "FromPort": 8080, "ToPort": 8080, "PrefixListIds": [{"PrefixListId": ranges["PrefixListId"]}]}
+ec2.authorize_security_group_ingress(GroupId=api.group, IpPermissions=[permission])
+peering = ec2.create_vpc_peering_connection(VpcId=tools, PeerVpcId=production)["VpcPeeringConnection"]["VpcPeeringConnectionId"]
+admin.is_blocked_from("web:8080")
+ec2.accept_vpc_peering_connection(VpcPeeringConnectionId=peering)
+admin.reaches(web)
+admin.reaches(api)
+admin.reaches(api, internal)
+admin.is_blocked_from("test:8080")
+ec2.delete_vpc_peering_connection(VpcPeeringConnectionId=peering)
+eventually(admin.via("web:8080"), "HTTP/1.1 502")
+
 [default_acl] = ec2.describe_network_acls(Filters=[{"Name": "association.subnet-id", "Values": [api.subnet]}])["NetworkAcls"]
 [association] = [entry["NetworkAclAssociationId"] for entry in default_acl["Associations"] if entry["SubnetId"] == api.subnet]
 empty_acl = ec2.create_network_acl(VpcId=production)["NetworkAcl"]["NetworkAclId"]

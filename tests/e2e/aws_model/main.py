@@ -25,7 +25,7 @@ from round_trip import Resource, RoundTrip
 from values import Pair
 
 HERE = pathlib.Path(__file__).parent
-SETTINGS = {"encrypted-disks": "true", "load-balancer-domain": "lb.example"}
+SETTINGS = {"accept-differences": "network-acl-filters,subscription-filters,vpc-endpoint-policies", "encrypted-disks": "true", "load-balancer-domain": "lb.example"}
 TAG_OPERATION = re.compile("^(Tag|Untag)|Tags")
 yaml.SafeLoader.add_constructor("!pair", lambda loader, node: Pair(*loader.construct_sequence(node, deep=True)))
 

@@ -153,7 +153,7 @@ fn add_published_ports(table: &mut Table, view: &NetworkView) {
     );
 }
 
-/// Adds a set of the tasks in each VPC, and one of all of them.
+/// Adds a set of the tasks in each VPC and its peers, and one of all of them.
 fn add_vpcs(table: &mut Table, view: &NetworkView) {
     for (id, vpc) in &view.vpcs {
         table.set(
@@ -162,11 +162,11 @@ fn add_vpcs(table: &mut Table, view: &NetworkView) {
             vpc.tasks.iter().copied().map(Ipv4Addr::from_bits),
         );
     }
-    let all = view.vpcs.values().flat_map(|vpc| &vpc.tasks);
+    let all = BTreeSet::from_iter(view.vpcs.values().flat_map(|vpc| &vpc.tasks));
     table.set(
         "vpc_tasks",
         "type ipv4_addr;",
-        all.copied().map(Ipv4Addr::from_bits),
+        all.into_iter().copied().map(Ipv4Addr::from_bits),
     );
 }
 

@@ -91,6 +91,8 @@ impl ClusterState {
             DocumentKind::SecurityGroup,
             DocumentKind::Subnet,
             DocumentKind::NetworkAcl,
+            DocumentKind::PeeringConnection,
+            DocumentKind::PrefixList,
         ]
         .contains(&id.kind)
         {

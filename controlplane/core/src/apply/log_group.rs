@@ -144,7 +144,11 @@ impl ClusterState {
         for name in over {
             self.log_groups.remove(&name);
         }
-        for kind in [DocumentKind::LogStream, DocumentKind::MetricFilter] {
+        for kind in [
+            DocumentKind::LogStream,
+            DocumentKind::MetricFilter,
+            DocumentKind::SubscriptionFilter,
+        ] {
             for name in Vec::from_iter(
                 self.documents_in(kind, &group)
                     .map(|(name, _)| name.to_owned()),

@@ -38,6 +38,7 @@ impl ClusterState {
             SettingChange::EfsAssumptions(assumptions) => {
                 std::sync::Arc::make_mut(&mut self.settings.efs).assumptions = assumptions;
             }
+            SettingChange::AcceptedDifferences(names) => self.settings.accepted_differences = names,
             SettingChange::EnforceLimits => {
                 self.settings.enforces_limits = true;
                 self.assign_subnets();

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use super::first;
 use crate::Command;
 use crate::state::container_instance::InstanceCondition;
+use crate::state::document::DocumentKind;
+use crate::state::document::vpc::{AclEntry, NetworkAcl};
 use crate::state::load_balancer::Condition;
 use crate::state::registry::{RegistryChange, RepositoryChange};
 use crate::state::release::{Progress, Release, ReleaseChange, Step};
@@ -80,6 +82,9 @@ pub(super) fn unknown_before(command: &Command) -> Option<&'static str> {
             ..
         } => Some("the deletion of a repository that is in use"),
         Command::ChangeSetting(SettingChange::CpuOvercommitPercent(_)) => Some("cpu-overcommit"),
+        Command::ChangeSetting(SettingChange::AcceptedDifferences(_)) => Some("accept-differences"),
+        Command::ChangeDocument { id, after, .. } => document_feature(id.kind, after.as_deref()),
+        Command::RequireDocumentNames { kind, .. } => document_feature(*kind, None),
         Command::ChangeSetting(SettingChange::RaiseLimits) => {
             Some("the higher limits on uploads and log streams")
         }
@@ -119,6 +124,23 @@ pub(super) fn unknown_before(command: &Command) -> Option<&'static str> {
         },
         _ => None,
     }
+}
+
+fn document_feature(kind: DocumentKind, text: Option<&str>) -> Option<&'static str> {
+    // An older server would take either kind of entry for one that allows everything.
+    let is_new_entry = |entry: &AclEntry| entry.denies || entry.filter.is_some();
+    let acl = text.filter(|_| kind == DocumentKind::NetworkAcl);
+    let acl = acl.and_then(|text| serde_json::from_str::<NetworkAcl>(text).ok());
+    first([
+        (
+            kind >= DocumentKind::PeeringConnection,
+            "peering, prefix lists, DHCP options or subscription filters",
+        ),
+        (
+            acl.is_some_and(|acl| acl.entries.iter().any(is_new_entry)),
+            "network ACL entries that deny or filter",
+        ),
+    ])
 }
 
 fn task_feature(task: &NewTask) -> Option<&'static str> {

@@ -107,6 +107,10 @@ kinds! {
     Project: project::Project => "The project cannot be changed, and does not expire.",
     FileSystem: file_system::FileSystem => "No task can mount it.",
     HostPatch: host_patch::HostPatch => "No further host is patched.",
+    PeeringConnection: vpc::PeeringConnection => "Its VPCs cannot reach each other.",
+    PrefixList: vpc::PrefixList => "The security group rules that name it allow no traffic.",
+    DhcpOptions: vpc::DhcpOptions => UNAVAILABLE,
+    SubscriptionFilter: logs::SubscriptionFilter => UNAVAILABLE,
 }
 
 fn parses<T: Document>(text: &str) -> bool {

@@ -6,11 +6,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ipnet::Ipv4Net;
+use ipnet::{IpNet, Ipv4Net};
 
 use crate::id::ClusterName;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
-use crate::state::document::vpc::{NetworkAcl, Subnet, default_vpc_id};
+use crate::state::document::vpc::{
+    NetworkAcl, PeeringConnection, PrefixList, Subnet, default_vpc_id,
+};
 use crate::state::document::{self, DocumentKind, security_group};
 use crate::state::task::Task;
 use crate::state::task_definition::NetworkMode;
@@ -23,7 +25,7 @@ pub fn has_subnets(state: &ClusterState) -> bool {
     state.documents_of(DocumentKind::Subnet).next().is_some()
 }
 
-/// The subnets that users have created, parsed once for many lookups.
+/// The subnets, peering connections and prefix lists that users have created, parsed once for many lookups.
 #[derive(Debug)]
 pub struct Subnets {
     pub default_vpc: String,
@@ -32,6 +34,9 @@ pub struct Subnets {
     closed_acls: BTreeSet<String>,
     /// The IDs of the subnets and ACLs that cannot be read.
     unreadable: BTreeSet<String>,
+    /// The VPCs that each VPC is peered with.
+    peers: BTreeMap<String, BTreeSet<String>>,
+    prefix_lists: BTreeMap<String, Vec<IpNet>>,
 }
 
 impl Subnets {
@@ -42,6 +47,11 @@ impl Subnets {
             by_id: BTreeMap::new(),
             closed_acls: BTreeSet::new(),
             unreadable: BTreeSet::new(),
+            peers: peers(state),
+            prefix_lists: document::readable::<PrefixList>(state)
+                .into_iter()
+                .map(|list| (list.id, list.entries.into_keys().collect()))
+                .collect(),
         };
         for (id, stored) in document::each::<Subnet>(state) {
             let subnet = stored.unwrap_or_else(|| {
@@ -91,11 +101,27 @@ impl Subnets {
         })
     }
 
-    /// Returns the subnets of a VPC that are entirely inside a range.
+    /// Returns whether two VPCs are the same, or are peered. Peering is not transitive.
+    #[must_use]
+    pub fn are_connected(&self, vpc: &str, other: &str) -> bool {
+        vpc == other
+            || self
+                .peers
+                .get(vpc)
+                .is_some_and(|peers| peers.contains(other))
+    }
+
+    /// Returns the ranges of a prefix list. An unknown or unreadable list has none.
+    #[must_use]
+    pub fn prefix_list(&self, id: &str) -> &[IpNet] {
+        self.prefix_lists.get(id).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the subnets of a VPC and of its peers that are entirely inside a range.
     pub fn within<'a>(&'a self, vpc: &'a str, range: Ipv4Net) -> impl Iterator<Item = &'a Subnet> {
-        self.by_id
-            .values()
-            .filter(move |subnet| subnet.vpc == vpc && range.contains(&subnet.range))
+        self.by_id.values().filter(move |subnet| {
+            self.are_connected(vpc, &subnet.vpc) && range.contains(&subnet.range)
+        })
     }
 
     /// Returns whether all traffic of the subnet is blocked: by its network ACL, or because the subnet or the ACL is unreadable.
@@ -132,6 +158,20 @@ impl Subnets {
             .map(|(vpc, tasks)| (vpc.to_owned(), tasks))
             .collect()
     }
+}
+
+fn peers(state: &ClusterState) -> BTreeMap<String, BTreeSet<String>> {
+    let mut peers = BTreeMap::<_, BTreeSet<_>>::new();
+    let connections = document::readable::<PeeringConnection>(state).into_iter();
+    for connection in connections.filter(|connection| connection.is_accepted) {
+        let (requester, accepter) = (connection.requester.vpc, connection.accepter.vpc);
+        peers
+            .entry(requester.clone())
+            .or_default()
+            .insert(accepter.clone());
+        peers.entry(accepter).or_default().insert(requester);
+    }
+    peers
 }
 
 fn created(state: &ClusterState, id: &str) -> Option<Subnet> {

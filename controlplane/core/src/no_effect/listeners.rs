@@ -1,8 +1,8 @@
 //! The security policies of listeners that have no effect, or only part of their effect in AWS.
 
 use super::{Note, note};
-use crate::ClusterState;
 use crate::state::load_balancer::{Listener, TlsPolicy};
+use crate::{ClusterState, difference};
 
 pub(super) fn security_policies(state: &ClusterState) -> [Note; 2] {
     let listeners = |condition: fn(Option<TlsPolicy>) -> bool| {
@@ -16,13 +16,11 @@ pub(super) fn security_policies(state: &ClusterState) -> [Note; 2] {
     };
     [
         note(
-            "unknown security policies, and policies of listeners without TLS",
-            "They restrict nothing. Set one of the policies in docs/guides/load-balancer/https.md.",
+            &difference::UNKNOWN_TLS_POLICIES,
             listeners(|policy| policy.is_none()),
         ),
         note(
-            "FIPS validation and post-quantum key exchange of security policies",
-            "Listeners use only the policy's cipher suites and classical key exchange groups. The TLS library is not FIPS-validated.",
+            &difference::FIPS_TLS_POLICIES,
             listeners(|policy| policy.is_some_and(TlsPolicy::has_unsupported_features)),
         ),
     ]

@@ -8,6 +8,9 @@ use super::container_instance::InstanceStatus;
 use crate::id::ClusterName;
 use crate::state::document::host_group::HostGroup;
 
+/// The size of the file system that holds a host's volumes.
+pub const DISK_ATTRIBUTE: &str = "roadstead.disk-gib";
+
 impl ClusterState {
     /// Returns the cluster whose hosts `cluster` is allowed to borrow, even while it has hosts of its own.
     #[must_use]
@@ -27,6 +30,16 @@ impl ClusterState {
         self.pool_of(cluster)
             .filter(|_| !has_own_hosts())
             .unwrap_or(cluster)
+    }
+
+    /// Returns whether no host's disk has this size. It is false while any host has not reported its disk.
+    #[must_use]
+    pub fn exceeds_every_disk(&self, size_gib: u32) -> bool {
+        let hosts = self.container_instances.values();
+        let hosts = hosts.filter(|host| host.status != InstanceStatus::Inactive);
+        let disks = hosts.map(|host| host.attribute(DISK_ATTRIBUTE)?.parse::<u32>().ok());
+        let largest = Option::<Vec<_>>::from_iter(disks).and_then(|disks| disks.into_iter().max());
+        largest.is_some_and(|largest| size_gib > largest)
     }
 
     /// Returns whether tasks and volumes of `cluster` are allowed on the hosts of `owner`.

@@ -3,10 +3,13 @@
 pub mod aws;
 pub mod efs;
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use crate::Rejection;
 use crate::advice::DECLARE_ENCRYPTION;
+use crate::difference::{self, Difference};
 use crate::id::ClusterName;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,6 +30,9 @@ pub struct Settings {
     /// How much of each host's CPU tasks can reserve, if more than all of it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cpu_overcommit_percent: Option<u32>,
+    /// The names of the differences from AWS whose settings are stored instead of rejected.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub accepted_differences: BTreeSet<String>,
     pub aws: std::sync::Arc<aws::AwsSettings>,
     pub efs: std::sync::Arc<efs::EfsSettings>,
     /// Set by the leader, not by an admin. See [`super::limits`].
@@ -44,13 +50,38 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Rejects an option that requests encryption at rest, unless the disks provide it.
+    #[must_use]
+    pub fn accepts(&self, difference: &Difference) -> bool {
+        self.accepted_differences.contains(difference.name)
+    }
+
+    /// Rejects an option that Roadstead cannot honour, unless an admin has accepted that. The error is a message for the user.
+    pub fn require_accepted(&self, difference: &Difference, option: &str) -> Result<(), String> {
+        if self.accepts(difference) {
+            return Ok(());
+        }
+        Err(format!(
+            "{option} cannot be honoured. {} {}",
+            difference.explanation(),
+            self.how_to_accept(difference)
+        ))
+    }
+
+    #[must_use]
+    pub fn how_to_accept(&self, difference: &Difference) -> String {
+        let accepted = self.accepted_differences.iter().map(String::as_str);
+        let command = difference::acceptance(accepted.chain([difference.name]));
+        format!("To store the setting without its effect, run {command}.")
+    }
+
+    /// Rejects an option that requests encryption at rest, unless the disks provide it or an admin has accepted its absence.
     pub fn require_encrypted_disks(&self, option: &str) -> Result<(), Rejection> {
-        if self.encrypted_disks {
+        if self.encrypted_disks || self.accepts(&difference::ENCRYPTION_AT_REST) {
             return Ok(());
         }
         Err(Rejection::invalid(format!(
-            "{option} does not make Roadstead encrypt the data. Remove it, or encrypt the storage yourself and {DECLARE_ENCRYPTION}."
+            "{option} does not make Roadstead encrypt the data. Remove it, or encrypt the storage yourself and {DECLARE_ENCRYPTION}. {}",
+            self.how_to_accept(&difference::ENCRYPTION_AT_REST)
         )))
     }
 
@@ -75,6 +106,7 @@ impl Default for Settings {
             strict_permissions: false,
             encrypted_disks: false,
             cpu_overcommit_percent: None,
+            accepted_differences: BTreeSet::new(),
             aws: std::sync::Arc::default(),
             efs: std::sync::Arc::default(),
             enforces_limits: false,
@@ -101,4 +133,5 @@ pub enum SettingChange {
     RaiseLimits,
     EncryptedDisks(bool),
     CpuOvercommitPercent(Option<u32>),
+    AcceptedDifferences(BTreeSet<String>),
 }

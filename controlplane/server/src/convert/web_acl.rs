@@ -96,6 +96,8 @@ impl CompiledAcl {
                     .ok_or("EvaluationWindowSec must be 60, 120, 300 or 600")?;
                 scope
             }
+            // It is stored only after an admin has accepted that it blocks nothing.
+            ("ManagedRuleGroupStatement", _) => return Ok(()),
             _ => &rule["Statement"],
         };
         if !statement.is_null() {
@@ -160,14 +162,8 @@ impl CompiledAcl {
                 );
                 Kind::IpSet(set.id)
             }
-            ("ManagedRuleGroupStatement", body) => {
-                return Err(format!(
-                    "managed rule group {} is not supported, because its rules are not public. Remove the rule, or put another WAF in front",
-                    body["Name"]
-                ));
-            }
-            ("RateBasedStatement", _) => {
-                return Err("RateBasedStatement cannot be nested".to_owned());
+            (name @ ("RateBasedStatement" | "ManagedRuleGroupStatement"), _) => {
+                return Err(format!("{name} cannot be nested"));
             }
             (other, _) => {
                 return Err(format!(

@@ -99,14 +99,21 @@ impl SecurityGroups {
         groups
     }
 
-    /// Returns the tasks of each VPC, unless there is nothing to isolate.
+    /// Returns the tasks that each VPC can reach, unless there is nothing to isolate.
     pub(super) fn vpcs(&self) -> BTreeMap<String, Vpc> {
-        let vpcs = self.vpc_tasks.iter().filter(|_| self.vpc_tasks.len() > 1);
-        vpcs.map(|(id, tasks)| {
+        let vpcs = self.vpc_tasks.keys().filter(|_| self.vpc_tasks.len() > 1);
+        vpcs.map(|id| {
+            let connected = self
+                .vpc_tasks
+                .iter()
+                .filter(|(other, _)| self.subnets.are_connected(id, other));
+            let tasks = connected
+                .flat_map(|(_, tasks)| tasks)
+                .map(|task| task.to_bits());
             (
                 id.clone(),
                 Vpc {
-                    tasks: tasks.iter().map(|task| task.to_bits()).collect(),
+                    tasks: tasks.collect(),
                 },
             )
         })

@@ -171,18 +171,31 @@ def expect_no_changes(step, *flags):
         fail(f"plan after {step}", "\n".join(["", *changes, result.stderr]))
 
 
+def expect_no_announced_stop():
+    """`ctl plan terraform` must not warn of anything that the apply gets past. This control plane has no hosts."""
+    terraform("plan", "-refresh=false", "-parallelism=100", "-out=plan.bin")
+    plan = terraform("show", "-json", "plan.bin").stdout
+    report = subprocess.run(["ctl", "plan", "terraform", "-", "-o", "json"], input=plan, capture_output=True, text=True, check=False)
+    for finding in json.loads(report.stdout)["findings"]:
+        if finding["outcome"] not in ["NO_EFFECT", "NO_HOST", "UNKNOWN"]:
+            fail("check", json.dumps(finding))
+
+
 def main():
     Path("project").mkdir()
     os.chdir("project")
     for name in "ab":
         request = f"-newkey rsa:2048 -nodes -subj /CN=shop.example -addext subjectAltName=DNS:shop.example -keyout {name}.key -out {name}.pem"
         subprocess.run(["openssl", "req", "-x509", *request.split()], check=True, capture_output=True)
-    for setting in ["efs-assume encrypted-storage,backed-up", "encrypted-disks true", "load-balancer-domain lb.example"]:
+    accepted = "accept-differences network-acl-filters,subscription-filters"
+    for setting in [accepted, "efs-assume encrypted-storage,backed-up", "encrypted-disks true", "load-balancer-domain lb.example"]:
         subprocess.run(["ctl", "setting", "set", *setting.split()], check=True, stdout=subprocess.DEVNULL)
     project = Project(*sys.argv[1:])
     states = {}
     for step, action in [(CREATE, "create"), (CHANGE, "update"), (CLEAR, "update")]:
         project.write(step)
+        if step == CREATE:
+            expect_no_announced_stop()
         states[step] = apply(step, action)
         expect_no_changes(step)
         if step == CHANGE:

@@ -172,6 +172,28 @@ network_acl_rule.a:
   protocol: "-1"
   cidr_block: 0.0.0.0/0
   _import: "{network_acl_id}:100:-1:false"
+network_acl_rule.filter:
+  network_acl_id: $network_acl.a.id
+  rule_number: 90
+  rule_action: deny
+  protocol: tcp
+  cidr_block: 10.0.0.0/8
+  from_port: 22
+  to_port: 23
+  _import: "{network_acl_id}:90:6:false"
+  _unreadable: protocol
+vpc_peering_connection.a:
+  vpc_id: $vpc.a.id
+  peer_vpc_id: $vpc.b.id
+  auto_accept: true
+  requester: {allow_remote_vpc_dns_resolution: true => false}
+  accepter: {allow_remote_vpc_dns_resolution: false => true}
+vpc_dhcp_options.a: {domain_name: shop.example, domain_name_servers: [AmazonProvidedDNS], ntp_servers: [10.0.0.1, 10.0.0.2]}
+vpc_dhcp_options.b: {domain_name: other.example}
+vpc_dhcp_options_association.a: {vpc_id: $vpc.a.id, dhcp_options_id: $vpc_dhcp_options.a.id => $vpc_dhcp_options.b.id, _import: "{vpc_id}"}
+ec2_managed_prefix_list.a: {name: a => b, address_family: IPv4, max_entries: 2 => 3, entry: [{cidr: 192.0.2.0/24 => 198.51.100.0/24, description: a => b}]}
+ec2_managed_prefix_list.b: {name: c, address_family: IPv6, max_entries: 1, _ignored: entry}
+ec2_managed_prefix_list_entry.a: {prefix_list_id: $ec2_managed_prefix_list.b.id, cidr: "2001:db8::/32", _import: "{prefix_list_id},{cidr}"}
 security_group.a: {name: a, vpc_id: $vpc.a.id}
 security_group.b: {name: b, vpc_id: $vpc.a.id}
 security_group.full:
@@ -899,6 +921,14 @@ cloudwatch_log_stream.a: {name: a, log_group_name: $cloudwatch_log_group.a.name,
 cloudwatch_query_definition.a:
   {name: a -> b, query_string: limit 1 -> limit 2, log_group_names: [a -> b], _import: "arn:aws:logs:eu-west-1:000000000000:query-definition:{id}"}
 cloudwatch_log_resource_policy.a: {policy_name: a, policy_document: *resource_policy}
+cloudwatch_log_subscription_filter.a:
+  name: a
+  log_group_name: $cloudwatch_log_group.a.name
+  destination_arn: arn:aws:kinesis:eu-west-1:000000000000:stream/a
+  filter_pattern: a => b
+  distribution: Random -> ByLogStream
+  role_arn: $iam_role.a.arn => $iam_role.b.arn
+  _import: "a|a"
 cloudwatch_log_metric_filter.a:
   name: a
   log_group_name: $cloudwatch_log_group.a.name

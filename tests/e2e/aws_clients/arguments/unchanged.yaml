@@ -24,6 +24,7 @@ only Terraform uses it:
   sns_topic_subscription: confirmation_timeout_in_minutes endpoint_auto_confirms
   ssm_parameter: overwrite
   vpc_endpoint: auto_accept
+  vpc_peering_connection: auto_accept
 
 a change replaces the resource:
   "*": region name_prefix
@@ -33,10 +34,13 @@ a change replaces the resource:
   cloudwatch_dashboard: dashboard_name
   cloudwatch_event_*: name event_bus_name rule target_id
   cloudwatch_log_*: name log_group_class log_group_name policy_name resource_arn
+  cloudwatch_log_subscription_filter: destination_arn
   cloudwatch_metric_alarm: alarm_name
   codedeploy_app: compute_platform
   codedeploy_deployment_group: app_name
   default_*: default_* vpc_id
+  ec2_managed_prefix_list: address_family
+  ec2_managed_prefix_list_entry: "*"
   ec?_tag: key resource_*
   ecr_lifecycle_policy: policy repository
   ecr_pull_through_cache_rule: ecr_repository_prefix upstream_*
@@ -92,6 +96,8 @@ a change replaces the resource:
   vpc: cidr_block ipv4_*
   vpc_endpoint: resource_configuration_arn service_* vpc_endpoint_type vpc_id
   vpc_*_association: "*"
+  vpc_dhcp_options: domain_* ipv6_* netbios_* ntp_servers
+  vpc_peering_connection: peer_* vpc_id
   vpc_security_group_*: security_group_id
   wafv2_*: name ip_address_version resource_arn scope web_acl_arn
 
@@ -113,6 +119,7 @@ another argument sends the same field:
 the block is written as a whole, and the test changes some of its arguments:
   autoscaling_group: capacity_reservation_specification instance_refresh mixed_instances_policy traffic_source
   autoscaling_policy: predictive_scaling_configuration target_tracking_configuration
+  cloudwatch_log_subscription_filter: apply_on_transformed_logs emit_system_fields
   cloudwatch_metric_alarm: metric_query.return_data
   default_network_acl: egress ingress
   ecs_capacity_provider: "*.instance_requirements"

@@ -1,5 +1,6 @@
 actions:
   ReplaceNetworkAclAssociation ReplaceRouteTableAssociation ModifyLaunchTemplate: their fields are not settings; the Terraform test changes these resources
+  AcceptVpcPeeringConnection AssociateDhcpOptions ReplaceNetworkAclEntry: they have no settings of their own
   ModifySecurityGroupRules: the Terraform test changes rules
   DeleteLaunchTemplateVersions: it has no settings
   AssociateNatGatewayAddress DisassociateNatGatewayAddress AssignPrivateNatGatewayAddress UnassignPrivateNatGatewayAddress: the Terraform test changes addresses
@@ -72,7 +73,29 @@ resources:
     examples:
       - {NetworkAclId: $acl, RuleNumber: 5, Protocol: "-1", RuleAction: allow, Egress: true, CidrBlock: 0.0.0.0/0}
       - {NetworkAclId: $acl, RuleNumber: 5, Protocol: "-1", RuleAction: allow, Egress: false, Ipv6CidrBlock: "::/0"}
-    not_sent: {IcmpTypeCode PortRange: an entry must allow all traffic}
+      - {NetworkAclId: $acl, RuleNumber: 5, Protocol: "6", RuleAction: deny, Egress: false, CidrBlock: 10.0.0.0/8, PortRange: {From: 22, To: 23}}
+      - {NetworkAclId: $acl, RuleNumber: 5, Protocol: "1", RuleAction: allow, Egress: false, CidrBlock: 10.0.0.0/8, IcmpTypeCode: {Type: 3, Code: 4}}
+  - create: CreateVpcPeeringConnection
+    key: "VpcPeeringConnection.{VpcPeeringConnectionId: VpcPeeringConnectionId, VpcPeeringConnectionIds: [VpcPeeringConnectionId]}"
+    read:
+      DescribeVpcPeeringConnections: >-
+        VpcPeeringConnections[0] | @ && merge(@, RequesterVpcInfo.{VpcId: VpcId, RequesterPeeringConnectionOptions: PeeringOptions},
+        AccepterVpcInfo.{PeerVpcId: VpcId, PeerOwnerId: OwnerId, PeerRegion: Region, AccepterPeeringConnectionOptions: PeeringOptions})
+    patch: [ModifyVpcPeeringConnectionOptions]
+    delete: DeleteVpcPeeringConnection
+    examples: [{VpcId: $vpc, PeerVpcId: $vpc2, PeerOwnerId: "000000000000", PeerRegion: us-east-1}]
+  - create: CreateDhcpOptions
+    key: "DhcpOptions.{DhcpOptionsId: DhcpOptionsId, DhcpOptionsIds: [DhcpOptionsId]}"
+    read: {DescribeDhcpOptions: "DhcpOptions[0] | @ && merge(@, {DhcpConfigurations: DhcpConfigurations[].{Key: Key, Values: Values[].Value}})"}
+    delete: DeleteDhcpOptions
+    examples: [{DhcpConfigurations: [{Key: ntp-servers, Values: [10.0.0.1, 10.0.0.2]}]}]
+  - create: CreateManagedPrefixList
+    key: "PrefixList.{PrefixListId: PrefixListId, PrefixListIds: [PrefixListId]}"
+    read: {DescribeManagedPrefixLists: "PrefixLists[0]", GetManagedPrefixListEntries: "@"}
+    patch: [ModifyManagedPrefixList]
+    delete: DeleteManagedPrefixList
+    examples: [{PrefixListName: office, AddressFamily: IPv4, MaxEntries: !pair [2, 3], Entries: [{Cidr: 192.0.2.0/24, Description: Paris}]}]
+    not_sent: {AddEntries RemoveEntries CurrentVersion: the Terraform test changes entries}
   - create: CreateInternetGateway
     key: "InternetGateway.{InternetGatewayId: InternetGatewayId, InternetGatewayIds: [InternetGatewayId]}"
     read: {DescribeInternetGateways: "InternetGateways[0]"}

@@ -34,5 +34,11 @@ resources:
     examples:
       - {logGroupName: $log_group, filterName: example, applyOnTransformedLogs: false, filterPattern: !pair [one, two], metricTransformations: [{metricName: !pair [a, b], metricNamespace: !pair [A, B], metricValue: !pair ["1", "2"]}]}
       - {logGroupName: $log_group, filterName: example, filterPattern: "{ $.a = 1 }", metricTransformations: [{metricName: a, metricNamespace: A, metricValue: "1", dimensions: !pair [{a: $.a}, {b: $.b}]}]}
+  - create: PutSubscriptionFilter
+    key: "{logGroupName: logGroupName, filterName: filterName}"
+    read: {DescribeSubscriptionFilters: "subscriptionFilters[0]"}
+    put: [PutSubscriptionFilter]
+    delete: DeleteSubscriptionFilter
+    examples: [{logGroupName: $log_group, filterName: example}]
 conditional_responses:
   LogStream: firstEventTimestamp lastEventTimestamp lastIngestionTime

@@ -73,6 +73,11 @@ pub enum DocumentKind {
     FileSystem,
     // Since format 13.
     HostPatch,
+    // Since format 14.
+    PeeringConnection,
+    PrefixList,
+    DhcpOptions,
+    SubscriptionFilter,
 }
 
 /// Identifies a document by kind and name.

@@ -96,6 +96,25 @@ impl Document for QueryDefinition {
     const KIND: DocumentKind = DocumentKind::QueryDefinition;
 }
 
+/// Stored as `GROUP:NAME`. It delivers nothing.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct SubscriptionFilter {
+    pub log_group_name: String,
+    pub filter_name: String,
+    pub filter_pattern: String,
+    pub destination_arn: String,
+    pub role_arn: Option<String>,
+    pub distribution: Option<String>,
+    pub apply_on_transformed_logs: bool,
+    pub field_selection_criteria: Option<String>,
+    pub emit_system_fields: Vec<String>,
+}
+
+impl Document for SubscriptionFilter {
+    const KIND: DocumentKind = DocumentKind::SubscriptionFilter;
+}
+
 /// A resource policy. AWS needs one before EventBridge can write to a log group.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]

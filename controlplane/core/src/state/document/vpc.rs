@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
-use ipnet::{Ipv4Net, Ipv6Net};
+use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use serde::{Deserialize, Serialize};
 
 use super::compute::Settings;
@@ -36,6 +36,8 @@ pub struct Vpc {
     pub dns_support: bool,
     pub dns_hostnames: bool,
     pub address_usage_metrics: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub dhcp_options: Option<String>,
 }
 
 impl Document for Vpc {
@@ -120,24 +122,103 @@ impl Document for NetworkAcl {
 
 impl NetworkAcl {
     /// ACLs are stateless, so no connection works unless both directions are allowed.
+    ///
+    /// Filters are not enforced: one that denies is skipped, and one that allows counts for all traffic.
     #[must_use]
     pub fn is_open(&self) -> bool {
         let allows = |egress| {
-            self.entries
+            let entries = self
+                .entries
                 .iter()
-                .any(|entry| entry.egress == egress && !entry.ipv6)
+                .filter(|entry| entry.egress == egress && !entry.ipv6);
+            let deciding = entries.filter(|entry| !entry.denies || entry.filter.is_none());
+            deciding
+                .min_by_key(|entry| entry.number)
+                .is_some_and(|entry| !entry.denies)
         };
         allows(true) && allows(false)
     }
 }
 
-/// Allows all traffic of one direction and address family. The API rejects every other kind of entry.
+/// Allows or denies traffic of one direction and address family.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AclEntry {
     pub number: u32,
     pub egress: bool,
     pub ipv6: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub denies: bool,
+    /// `None` for all traffic.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub filter: Option<AclFilter>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct AclFilter {
+    /// A number, or -1 for all.
+    pub protocol: String,
+    pub range: IpNet,
+    /// The first and the last port.
+    pub ports: Option<[i32; 2]>,
+    /// The type and the code.
+    pub icmp: Option<[i32; 2]>,
+}
+
+/// Once accepted, it lets the tasks of two VPCs reach each other as their security groups allow.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PeeringConnection {
+    pub id: String,
+    pub tags: Tags,
+    pub requester: PeeringSide,
+    pub accepter: PeeringSide,
+    pub is_accepted: bool,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PeeringSide {
+    pub vpc: String,
+    pub resolves_names: bool,
+}
+
+impl Document for PeeringConnection {
+    const KIND: DocumentKind = DocumentKind::PeeringConnection;
+}
+
+/// Address ranges that security group rules can name together.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PrefixList {
+    pub id: String,
+    pub tags: Tags,
+    pub name: String,
+    pub is_ipv6: bool,
+    /// 0 for one of AWS's own lists, which are empty here.
+    pub max_entries: u32,
+    /// Counts the changes of the entries.
+    pub version: u32,
+    pub is_modified: bool,
+    /// Each range with its description.
+    pub entries: BTreeMap<IpNet, Option<String>>,
+}
+
+impl Document for PrefixList {
+    const KIND: DocumentKind = DocumentKind::PrefixList;
+}
+
+/// Stored only: tasks do not use DHCP.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DhcpOptions {
+    pub id: String,
+    pub tags: Tags,
+    pub options: BTreeMap<String, Vec<String>>,
+}
+
+impl Document for DhcpOptions {
+    const KIND: DocumentKind = DocumentKind::DhcpOptions;
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -213,6 +294,13 @@ pub struct VpcEndpoint {
     pub security_groups: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "Settings::is_empty")]
     pub settings: Settings,
+}
+
+impl VpcEndpoint {
+    #[must_use]
+    pub fn has_policy(&self) -> bool {
+        self.settings.contains_key("PolicyDocument")
+    }
 }
 
 impl Document for VpcEndpoint {

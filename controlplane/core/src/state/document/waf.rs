@@ -38,6 +38,16 @@ pub struct Rules {
 }
 
 impl Rules {
+    /// Returns the name of the first managed rule group.
+    #[must_use]
+    pub fn managed_group(&self) -> Option<&Value> {
+        let groups = self
+            .rules
+            .iter()
+            .filter_map(|rule| rule["Statement"].get("ManagedRuleGroupStatement"));
+        groups.map(|group| &group["Name"]).next()
+    }
+
     /// Returns whether the ACL asks for metrics, sampled requests or `Count` actions.
     #[must_use]
     pub fn observes_requests(&self) -> bool {

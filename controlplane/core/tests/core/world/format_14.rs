@@ -1,6 +1,9 @@
 //! The data that format 14 adds, for its fixture.
 
 use roadstead_core::Command;
+use roadstead_core::state::author::Author;
+use roadstead_core::state::document::DocumentId;
+use roadstead_core::state::registry::RepositoryChange;
 use roadstead_core::state::release::{
     Declarations, Kind, Progress, ProjectId, Release, ReleaseChange, ReleaseId, Step, Verb,
 };
@@ -36,6 +39,32 @@ impl World {
         self.add_capacity_settings();
         self.add_project_state();
         self.add_retirement();
+        self.add_terraform_features();
+    }
+
+    fn add_terraform_features(&mut self) {
+        self.must(&Command::ChangeSetting(parse(
+            json!({"AcceptedDifferences": ["efs-backups"]}),
+        )));
+
+        let mut author = Author::clone(self.state.authors.values().next().expect("an author"));
+        let session = json!({"role": "infrastructure", "role_id": "AROA1", "name": "ecs-express", "tags": []});
+        author.infrastructure_role =
+            parse(json!({"service": self.service(0).id, "session": session}));
+        let automations = Vec::from_iter(self.state.authors.keys().take(1).cloned());
+        self.must(&Command::SetAuthor {
+            author: Box::new(author),
+            automations,
+        });
+
+        let id = parse::<DocumentId>(json!({"kind": "Repository", "name": "old"}));
+        self.must(&Command::ChangeDocument {
+            id,
+            before: None,
+            after: Some("{}".to_owned()),
+        });
+        self.change_registry(RepositoryChange::ForceDelete.of("old"))
+            .expect("the repository exists");
     }
 
     fn add_retirement(&mut self) {

@@ -1,6 +1,7 @@
 //! The parts of Amazon EC2 that ECS projects declare. `resource` has the code that all resource types share.
 
 mod address;
+mod dhcp_options;
 mod endpoint;
 pub(super) mod filter;
 mod flow_log;
@@ -11,6 +12,8 @@ mod key_pair;
 pub(in crate::api) mod launch_template;
 mod nat_gateway;
 mod network_acl;
+mod peering;
+mod prefix_list;
 pub(super) mod resource;
 mod route_table;
 pub(in crate::api) mod security_group;
@@ -56,6 +59,7 @@ operations! {
         CreateNetworkAcl: network_acl::create, write(Global(Operator)).on(&[on::ec2::resources]);
         DescribeNetworkAcls: network_acl::describe, read(InAnyCluster(Viewer));
         CreateNetworkAclEntry: network_acl::create_entry, write(Global(Operator)).on(&[on::ec2::resources]);
+        ReplaceNetworkAclEntry: network_acl::replace_entry, write(Global(Operator)).on(&[on::ec2::resources]);
         DeleteNetworkAclEntry: network_acl::delete_entry, write(Global(Operator)).on(&[on::ec2::resources]);
         ReplaceNetworkAclAssociation: network_acl::replace_association, write(Global(Operator)).on(&[on::ec2::resources]);
         DeleteNetworkAcl: network_acl::delete, write(Global(Operator)).on(&[on::ec2::resources]);
@@ -84,6 +88,20 @@ operations! {
         DeleteVpcEndpoints: endpoint::delete, write(Global(Operator)).on(&[on::ec2::resources]);
         DescribeVpcEndpointServices: endpoint::describe_services, read(InAnyCluster(Viewer));
         DescribePrefixLists: endpoint::describe_prefix_lists, read(InAnyCluster(Viewer));
+        CreateManagedPrefixList: prefix_list::create, write(Global(Operator));
+        DescribeManagedPrefixLists: prefix_list::describe, read(InAnyCluster(Viewer));
+        GetManagedPrefixListEntries: prefix_list::entries, read(InAnyCluster(Viewer));
+        ModifyManagedPrefixList: prefix_list::modify, write(Global(Operator)).on(&[on::ec2::resources]);
+        DeleteManagedPrefixList: prefix_list::delete, write(Global(Operator)).on(&[on::ec2::resources]);
+        CreateVpcPeeringConnection: peering::create, write(Global(Operator)).on(&[on::ec2::resources]);
+        DescribeVpcPeeringConnections: peering::describe, read(InAnyCluster(Viewer));
+        AcceptVpcPeeringConnection: peering::accept, write(Global(Operator)).on(&[on::ec2::peering]);
+        ModifyVpcPeeringConnectionOptions: peering::modify, write(Global(Operator)).on(&[on::ec2::peering]);
+        DeleteVpcPeeringConnection: peering::delete, write(Global(Operator)).on(&[on::ec2::peering]);
+        CreateDhcpOptions: dhcp_options::create, write(Global(Operator));
+        DescribeDhcpOptions: dhcp_options::describe, read(InAnyCluster(Viewer));
+        AssociateDhcpOptions: dhcp_options::associate, write(Global(Operator)).on(&[on::ec2::resources]);
+        DeleteDhcpOptions: dhcp_options::delete, write(Global(Operator)).on(&[on::ec2::resources]);
         CreateFlowLogs: flow_log::create, write(Global(Operator));
         DescribeFlowLogs: flow_log::describe, read(InAnyCluster(Viewer));
         DeleteFlowLogs: flow_log::delete, write(Global(Operator)).on(&[on::ec2::resources]);

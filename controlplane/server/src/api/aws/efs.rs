@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use http::StatusCode;
 use roadstead_core::ClusterState;
 use roadstead_core::arn::short_name;
+use roadstead_core::difference::EFS_BACKUPS;
 use roadstead_core::state::document::file_system::FileSystem;
 use roadstead_core::state::settings::efs::Assumption;
 use roadstead_wire::Fault;
@@ -127,15 +128,17 @@ fn check_token(field: &str, token: &str) -> Result<(), ApiError> {
     Err(invalid(format!("{field} must have 1 to 64 characters.")))
 }
 
-/// Rejects a protection unless an admin has stated that the storage provides it.
-fn require(state: &ClusterState, assumption: Assumption, verb: &str) -> Result<(), ApiError> {
+/// Rejects automatic backups unless an admin makes them, or has accepted their absence.
+fn require_backups(state: &ClusterState) -> Result<(), ApiError> {
     let mut assumptions = state.settings.efs.assumptions.clone();
-    if !assumptions.insert(assumption) {
+    if !assumptions.insert(Assumption::BackedUp) || state.settings.accepts(&EFS_BACKUPS) {
         return Ok(());
     }
     let value = Vec::from_iter(assumptions.into_iter().map(Assumption::name)).join(",");
     Err(invalid(format!(
-        "This option does not make Roadstead {verb} the file system. Turn it off, or {verb} the storage yourself and run `ctl setting set efs-assume {value}`."
+        "This option does not make Roadstead back up the file system. Turn it off, or back up the storage yourself and run \
+         `ctl setting set efs-assume {value}`. {}",
+        state.settings.how_to_accept(&EFS_BACKUPS)
     )))
 }
 

@@ -7,6 +7,7 @@ mod metric_filter;
 mod policy;
 mod saved_query;
 mod stream;
+mod subscription_filter;
 
 use std::collections::BTreeMap;
 
@@ -59,6 +60,9 @@ operations! {
         PutMetricFilter: metric_filter::put, write(Global(Operator)).on(&[on::log_group]);
         DeleteMetricFilter: metric_filter::delete, write(Global(Operator)).on(&[on::log_group]);
         DescribeMetricFilters: metric_filter::describe, read(Global(Viewer)).on(&[on::log_group]);
+        PutSubscriptionFilter: subscription_filter::put, write(Global(Operator)).on(&[on::log_group]);
+        DeleteSubscriptionFilter: subscription_filter::delete, write(Global(Operator)).on(&[on::log_group]);
+        DescribeSubscriptionFilters: subscription_filter::describe, read(Global(Viewer)).on(&[on::log_group]);
         TestMetricFilter: metric_filter::test, read(Global(Viewer));
     }
 }

@@ -116,12 +116,12 @@ fn from_note(note: no_effect::Note) -> findings::Finding {
     findings::Finding {
         severity: findings::Severity::Note,
         check: "settings",
-        about: note.setting.to_owned(),
+        about: note.difference.subject.to_owned(),
         found: format!(
             "stored without effect: {}",
             shortened(note.resources).join(", ")
         ),
-        advice: note.behaviour.to_owned(),
+        advice: note.difference.explanation(),
     }
 }
 

@@ -1,6 +1,7 @@
 //! The settings of the whole control plane, by the names that `ctl setting` uses.
 
 use roadstead_aws::IdentityCertificates;
+use roadstead_core::difference::Difference;
 use roadstead_core::state::settings::SettingChange;
 use roadstead_core::state::settings::aws::{AwsChange, JoinGroup};
 use roadstead_core::state::settings::efs::Assumption;
@@ -29,7 +30,18 @@ struct Setting {
 const MAX_VALUE_BYTES: usize = 64 << 10;
 const ISSUER: &str = "aws-issuer";
 
-const SETTINGS: [Setting; 15] = [
+const SETTINGS: [Setting; 16] = [
+    Setting {
+        name: "accept-differences",
+        description: "Differences from AWS whose settings are stored without effect instead of rejected",
+        get: |state| join_list(&state.settings.accepted_differences),
+        parse: |value| {
+            split_list(value)
+                .map(|name| Ok(Difference::acceptable(name)?.name.to_owned()))
+                .collect::<Result<_, _>>()
+                .map(SettingChange::AcceptedDifferences)
+        },
+    },
     Setting {
         name: "any-region",
         description: "Whether AWS clients see ARNs and zones in their own region",

@@ -144,7 +144,7 @@ async fn a_web_acl_names_what_it_cannot_enforce() {
         (
             json!({"ManagedRuleGroupStatement": {"VendorName": "AWS", "Name": "AWSManagedRulesCommonRuleSet"}}),
             "Block",
-            "Rule one: managed rule group \"AWSManagedRulesCommonRuleSet\"",
+            "managed rule group \"AWSManagedRulesCommonRuleSet\" cannot be honoured",
         ),
         (
             json!({"NotStatement": {"Statement": {"GeoMatchStatement": {"CountryCodes": ["DE"]}}}}),

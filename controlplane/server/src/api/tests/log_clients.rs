@@ -95,7 +95,7 @@ async fn storage_keys_need_encrypted_disks_and_outlast_the_setting() {
     let unencrypted = || {
         let mut notes = no_effect::notes(&server.api.newest()).into_iter();
         notes
-            .find(|note| note.behaviour.contains(advice))
+            .find(|note| note.difference.alternative.contains(advice))
             .map(|note| note.resources.len())
     };
     assert_eq!(unencrypted(), None);

@@ -1,7 +1,10 @@
 //! The rules of VPC resources, and the settings that must be rejected because they cannot be enforced.
 
 use roadstead_core::no_effect;
-use serde_json::json;
+use roadstead_core::state::document::find;
+use roadstead_core::state::document::vpc::NetworkAcl;
+use roadstead_proto::console::settings_rpc;
+use serde_json::{from_value, json};
 
 use super::server::Server;
 
@@ -66,17 +69,32 @@ async fn invalid_and_unenforceable_settings_are_rejected() {
         ),
         (
             "ec2:CreateNetworkAclEntry",
-            entry("deny", "0.0.0.0/0"),
-            "cannot be enforced",
+            entry("deny", "10.0.0.0/8"),
+            "accept-differences network-acl-filters",
         ),
         (
             "ec2:CreateNetworkAclEntry",
             entry("allow", "10.0.0.0/8"),
-            "cannot be enforced",
+            "cannot be honoured",
+        ),
+        (
+            "ec2:CreateVpcPeeringConnection",
+            json!({"VpcId": vpc, "PeerVpcId": other_vpc}),
+            "overlap",
+        ),
+        (
+            "ec2:CreateVpcPeeringConnection",
+            json!({"VpcId": vpc, "PeerVpcId": "vpc-1", "PeerOwnerId": "123456789012"}),
+            "of this control plane",
+        ),
+        (
+            "ec2:CreateManagedPrefixList",
+            json!({"PrefixListName": "a", "AddressFamily": "IPv4", "MaxEntries": 1, "Entry": [{"Cidr": "10.0.0.0/8"}, {"Cidr": "11.0.0.0/8"}]}),
+            "at most 1 entries",
         ),
         (
             "ec2:CreateVpcEndpoint",
-            json!({"VpcId": vpc, "PolicyDocument": "{}"}),
+            json!({"VpcId": vpc, "ServiceName": "s3", "PolicyDocument": "{}"}),
             "PolicyDocument",
         ),
         (
@@ -177,4 +195,104 @@ async fn a_vpc_is_deleted_after_its_contents_and_leaves_nothing() {
         server.aws(action, request).await.unwrap();
     }
     assert_eq!(server.api.newest().documents.len(), before);
+}
+
+async fn accept(server: &Server, names: &str) -> Result<(), tonic::Status> {
+    let setting = from_value(json!({"name": "accept-differences", "value": names})).unwrap();
+    server
+        .grpc(&settings_rpc::PutSetting.0, &setting)
+        .await
+        .map(drop)
+}
+
+#[tokio::test]
+async fn a_difference_is_rejected_until_it_is_accepted_and_then_stays_listed() {
+    let server = Server::start().await;
+    let (vpc, _) = create_vpc(&server).await;
+    server
+        .ok("logs:CreateLogGroup", json!({"logGroupName": "web"}))
+        .await;
+    let system = server
+        .field(
+            "elasticfilesystem:CreateFileSystem",
+            json!({"CreationToken": "a"}),
+            "/FileSystemId",
+        )
+        .await;
+    let managed = json!({"Name": "aws", "Priority": 1, "OverrideAction": {"None": {}}, "Statement": {"ManagedRuleGroupStatement": {"VendorName": "AWS", "Name": "A"}}});
+
+    for (name, action, request) in [
+        (
+            "encryption-at-rest",
+            "logs:CreateLogGroup",
+            json!({"logGroupName": "api", "kmsKeyId": "key"}),
+        ),
+        (
+            "efs-backups",
+            "elasticfilesystem:PutBackupPolicy",
+            json!({"FileSystemId": system, "BackupPolicy": {"Status": "ENABLED"}}),
+        ),
+        (
+            "managed-waf-rules",
+            "wafv2:CreateWebACL",
+            json!({"Name": "a", "Scope": "REGIONAL", "DefaultAction": {"Allow": {}}, "Rules": [managed]}),
+        ),
+        (
+            "network-acl-filters",
+            "ec2:CreateNetworkAclEntry",
+            json!({"NetworkAclId": vpc.replace("vpc", "acl"), "RuleNumber": 1, "Protocol": "6", "RuleAction": "deny", "CidrBlock": "0.0.0.0/0"}),
+        ),
+        (
+            "subscription-filters",
+            "logs:PutSubscriptionFilter",
+            json!({"logGroupName": "web", "filterName": "a", "destinationArn": "arn"}),
+        ),
+        (
+            "vpc-endpoint-policies",
+            "ec2:CreateVpcEndpoint",
+            json!({"VpcId": vpc, "ServiceName": "s3", "PolicyDocument": "{}"}),
+        ),
+    ] {
+        let is_listed = || {
+            no_effect::notes(&server.api.newest())
+                .iter()
+                .any(|note| note.difference.name == name)
+        };
+        server
+            .rejects(
+                action,
+                request.clone(),
+                &format!("accept-differences {name}`"),
+            )
+            .await;
+        assert!(!is_listed(), "{name}");
+
+        accept(&server, &name.to_uppercase()).await.unwrap();
+        server.ok(action, request).await;
+        accept(&server, "").await.unwrap();
+        assert!(is_listed(), "{name}");
+    }
+
+    let error = accept(&server, "flow-logs").await.unwrap_err();
+    assert!(error.message().contains("efs-backups"), "{error}");
+}
+
+#[tokio::test]
+async fn the_first_entry_that_can_be_enforced_opens_or_closes_an_acl() {
+    let server = Server::start().await;
+    let id = create_vpc(&server).await.0.replace("vpc", "acl");
+    accept(&server, "network-acl-filters").await.unwrap();
+
+    // The default entries have the number 100.
+    for (number, action, range, is_open) in [
+        (200, "deny", "0.0.0.0/0", true),
+        (50, "deny", "10.0.0.0/8", true),
+        (40, "deny", "0.0.0.0/0", false),
+        (30, "allow", "10.0.0.0/8", true),
+    ] {
+        let entry = json!({"NetworkAclId": id, "RuleNumber": number, "Protocol": "-1", "RuleAction": action, "CidrBlock": range});
+        server.ok("ec2:CreateNetworkAclEntry", entry).await;
+        let acl: NetworkAcl = find(&server.api.newest(), &id).unwrap().unwrap();
+        assert_eq!(acl.is_open(), is_open, "{number}");
+    }
 }

@@ -1,5 +1,6 @@
 //! `volumeConfigurations`: a directory on the task's host stands in for an EBS volume.
 
+use roadstead_core::difference::OVERSIZED_VOLUMES;
 use roadstead_core::state::service::LaunchVolume;
 use roadstead_core::state::task_definition::TaskDefinition;
 use roadstead_core::{ClusterState, Rejection};
@@ -33,7 +34,7 @@ pub(crate) fn from_proto(given: &[VolumeConfiguration]) -> Result<Vec<LaunchVolu
     Ok(vec![LaunchVolume { size_gib, request }])
 }
 
-/// Rejects encryption that the hosts do not provide, and a volume that the task definition lacks.
+/// Rejects encryption or a size that the hosts do not provide, and a volume that the task definition lacks.
 pub(crate) fn check(
     state: &ClusterState,
     given: &[VolumeConfiguration],
@@ -50,6 +51,15 @@ pub(crate) fn check(
     if ebs.encrypted() {
         settings.require_encrypted_disks("managedEBSVolume.encrypted")?;
     }
+    let size = ebs.size_in_gi_b().unsigned_abs();
+    if state.exceeds_every_disk(size) {
+        let option =
+            format!("A managedEBSVolume.sizeInGiB of {size}, which is more than any host's disk,");
+        settings
+            .require_accepted(&OVERSIZED_VOLUMES, &option)
+            .map_err(Rejection::invalid)?;
+    }
+
     let name = given[0].name();
     match definition.filter(|definition| definition.content.launch_volume() != Some(name)) {
         Some(TaskDefinition { id, .. }) => Err(Rejection::invalid(format!(

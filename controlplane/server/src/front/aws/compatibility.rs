@@ -9,6 +9,7 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 
+use roadstead_core::difference::{self, Handling};
 use roadstead_core::wildcard;
 use roadstead_wire::defaults::{self, NEUTRAL_FIELDS, NEUTRAL_VALUES};
 use roadstead_wire::protocol::Service;
@@ -103,6 +104,36 @@ fn quoted<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     format!("`{}`", Vec::from_iter(names).join("`, `"))
 }
 
+fn differences() -> String {
+    let mut section = "
+## Differences
+
+`ctl plan terraform` and error messages use these names. A setting that *needs acceptance* restricts access or protects data. It is rejected
+until an admin [accepts its difference](../guides/terraform.md#accept-a-difference). `ctl doctor` lists the settings that are stored without effect.
+
+| Name | Applies to | Handling | Consequence and alternative |
+|---|---|---|---|
+"
+    .to_owned();
+    for difference in difference::ALL {
+        let handling = match difference.handling {
+            Handling::Stored => "stored",
+            Handling::NeedsAcceptance => "needs acceptance",
+            Handling::Rejected => "rejected",
+        };
+        let (name, subject, explanation) = (
+            difference.name,
+            difference.subject,
+            difference.explanation(),
+        );
+        let _ = writeln!(
+            section,
+            "| `{name}` | {subject} | {handling} | {explanation} |"
+        );
+    }
+    section
+}
+
 fn neutral_values() -> String {
     let mut list = String::new();
     for (value, fields) in NEUTRAL_VALUES {
@@ -153,6 +184,7 @@ To update it, run `UPDATE=1 cargo nextest run -p roadstead-server compatibility`
         quoted(NEUTRAL_FIELDS.split(' ')),
         model.botocore
     );
+    page += &differences();
     for (service, requests) in served() {
         let name = service.name();
         let known = &model.services[name];

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ipnet::Ipv4Net;
+use ipnet::{IpNet, Ipv4Net};
 use roadstead_core::ClusterState;
 use roadstead_core::network::vpc::Subnets;
 use roadstead_core::state::document::DocumentKind;
@@ -50,8 +50,8 @@ pub(super) fn members_in_range(range: Ipv4Net, vpc: &str, subnets: &Subnets) -> 
     if range.prefix_len() == 0 {
         return Vec::new();
     }
-    let whole =
-        (vpc == subnets.default_vpc && range.to_string() == NETWORK).then(|| WHOLE_VPC.to_owned());
+    let whole = (subnets.are_connected(vpc, &subnets.default_vpc) && range.to_string() == NETWORK)
+        .then(|| WHOLE_VPC.to_owned());
     subnets
         .within(vpc, range)
         .map(|subnet| subnet.id.clone())
@@ -75,14 +75,24 @@ fn for_agents(rule: &Rule, vpc: &str, subnets: &Subnets) -> Option<Vec<SecurityG
     if from.max(to) > Some(max) {
         return None;
     }
-    let peers = match &rule.peer {
+    let in_range = |range| {
+        let members = members_in_range(range, vpc, subnets).into_iter().map(Group);
+        [Range(cidr(range))].into_iter().chain(members)
+    };
+    let peers: Vec<_> = match &rule.peer {
         Peer::Group(id) => vec![Group(id.clone())],
-        Peer::Ipv4(range) => {
-            let range = range.parse().ok()?;
-            let members = members_in_range(range, vpc, subnets).into_iter().map(Group);
-            [Range(cidr(range))].into_iter().chain(members).collect()
+        Peer::Ipv4(range) => in_range(range.parse().ok()?).collect(),
+        Peer::PrefixList(id) => {
+            let ranges = subnets
+                .prefix_list(id)
+                .iter()
+                .filter_map(|range| match range {
+                    IpNet::V4(range) => Some(*range),
+                    IpNet::V6(_) => None,
+                });
+            ranges.flat_map(in_range).collect()
         }
-        Peer::Ipv6(_) | Peer::PrefixList(_) => return None,
+        Peer::Ipv6(_) => return None,
     };
     let of = |peer| SecurityGroupRule {
         egress: rule.egress,

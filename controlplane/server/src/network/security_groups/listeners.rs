@@ -133,7 +133,7 @@ impl SecurityGroups {
                 let others = self
                     .vpc_tasks
                     .iter()
-                    .filter(|(vpc, _)| *vpc != self.subnets.vpc(subnets));
+                    .filter(|(vpc, _)| !self.subnets.are_connected(vpc, self.subnets.vpc(subnets)));
                 let tasks = others
                     .flat_map(|(_, tasks)| tasks)
                     .copied()
@@ -222,7 +222,16 @@ impl SecurityGroups {
             }
             Peer::Ipv6(range) => range.parse().into_iter().collect(),
             Peer::Group(id) => self.members_of(id, host),
-            Peer::PrefixList(_) => Vec::new(),
+            Peer::PrefixList(id) => {
+                let ranges = self.subnets.prefix_list(id).iter();
+                let peers = ranges.map(|range| match range {
+                    IpNet::V4(range) => Peer::Ipv4(range.to_string()),
+                    IpNet::V6(range) => Peer::Ipv6(range.to_string()),
+                });
+                peers
+                    .flat_map(|peer| self.addresses(&peer, vpc, host))
+                    .collect()
+            }
         }
     }
 

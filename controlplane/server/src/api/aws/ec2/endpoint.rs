@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use roadstead_core::ClusterState;
 use roadstead_core::arn::name_id;
+use roadstead_core::difference::VPC_ENDPOINT_POLICIES;
 use roadstead_core::state::document::compute::Settings;
 use roadstead_core::state::document::vpc::{RouteTable, Subnet, Vpc, VpcEndpoint};
 use serde::Deserialize;
@@ -15,7 +16,7 @@ use super::resource::{self, Context, Resource, describe_handler};
 use super::stored::{self, response_form, stored_requests, with_settings};
 use super::tag::{self, TagSpecification};
 use crate::api::Api;
-use crate::error::ApiError;
+use crate::error::{ApiError, fault};
 use crate::id;
 
 /// The services that have gateway endpoints and prefix lists in every region.
@@ -81,6 +82,7 @@ pub(super) struct CreateVpcEndpointRequest {
     service_region: Option<String>,
     service_network_arn: Option<String>,
     resource_configuration_arn: Option<String>,
+    policy_document: Option<String>,
     client_token: Option<String>,
     tag_specification: Vec<TagSpecification>,
 }
@@ -113,7 +115,9 @@ pub(super) async fn create(
         security_groups: request.security_group_id,
         settings: Settings::new(),
     };
+    check_policy(&state, request.policy_document.as_deref())?;
     let settings = json!({
+        "PolicyDocument": request.policy_document,
         "IpAddressType": request.ip_address_type,
         "DnsOptions": request.dns_options.map(|DnsOptions(fields)| fields.0),
         "ServiceRegion": request.service_region,
@@ -124,6 +128,16 @@ pub(super) async fn create(
     Ok(json!({"vpcEndpoint": resource::create(api, endpoint).await?}))
 }
 
+fn check_policy(state: &ClusterState, policy: Option<&str>) -> Result<(), ApiError> {
+    if policy.is_none() {
+        return Ok(());
+    }
+    let accepted = state
+        .settings
+        .require_accepted(&VPC_ENDPOINT_POLICIES, "PolicyDocument");
+    accepted.map_err(|message| fault("UnsupportedOperation", message))
+}
+
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct ModifyVpcEndpointRequest {
@@ -131,9 +145,8 @@ pub(super) struct ModifyVpcEndpointRequest {
     private_dns_enabled: Option<bool>,
     ip_address_type: Option<String>,
     dns_options: Option<DnsOptions>,
-    /// No endpoint has a policy.
-    #[serde(rename = "ResetPolicy")]
-    _reset_policy: bool,
+    policy_document: Option<String>,
+    reset_policy: bool,
     add_route_table_id: BTreeSet<String>,
     remove_route_table_id: BTreeSet<String>,
     add_subnet_id: BTreeSet<String>,
@@ -146,13 +159,16 @@ pub(super) async fn modify(
     api: &Api,
     request: ModifyVpcEndpointRequest,
 ) -> Result<Value, ApiError> {
-    resource::change::<VpcEndpoint>(api, &request.vpc_endpoint_id, &|_, endpoint| {
+    resource::change::<VpcEndpoint>(api, &request.vpc_endpoint_id, &|state, endpoint| {
+        check_policy(state, request.policy_document.as_deref())?;
+        let policy = request.policy_document.as_deref().or(request.reset_policy.then_some(""));
+
         endpoint.private_dns = request.private_dns_enabled.unwrap_or(endpoint.private_dns);
         let dns = request.dns_options.as_ref().map(|DnsOptions(fields)| {
             let old = endpoint.settings.get("DnsOptions").cloned();
             with_settings(old.unwrap_or_else(|| json!({})), fields.0.clone().into())
         });
-        let settings = json!({"IpAddressType": request.ip_address_type, "DnsOptions": dns});
+        let settings = json!({"IpAddressType": request.ip_address_type, "DnsOptions": dns, "PolicyDocument": policy});
         stored::update(&mut endpoint.settings, settings);
         for (ids, added, removed) in [
             (
@@ -218,7 +234,7 @@ pub(super) async fn describe_prefix_lists(
     Ok(json!({"prefixListSet": filter::select(lists.collect(), &request.filter, FILTERS)?}))
 }
 
-fn services(state: &ClusterState) -> Result<BTreeSet<String>, ApiError> {
+pub(super) fn services(state: &ClusterState) -> Result<BTreeSet<String>, ApiError> {
     let region = &state.identity.region;
     let gateways = GATEWAY_SERVICES.map(|name| format!("com.amazonaws.{region}.{name}"));
     let endpoints = resource::all::<VpcEndpoint>(state)?.into_iter();

@@ -1,8 +1,10 @@
-//! Network ACLs. An ACL allows or blocks all traffic; an entry that would filter part of it is rejected.
+//! Network ACLs. An ACL allows or blocks all traffic; an entry that filters part of it needs an admin's acceptance.
 
+use ipnet::IpNet;
 use roadstead_core::ClusterState;
+use roadstead_core::difference::NETWORK_ACL_FILTERS;
 use roadstead_core::state::document::vpc::{
-    AclEntry, NetworkAcl, Subnet, Vpc, default_vpc_id, derived_id,
+    AclEntry, AclFilter, NetworkAcl, Subnet, Vpc, default_vpc_id, derived_id,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -23,7 +25,8 @@ fn both_directions(number: u32) -> [AclEntry; 2] {
     [true, false].map(|egress| AclEntry {
         number,
         egress,
-        ipv6: false,
+        denies: number == DENY_ALL,
+        ..AclEntry::default()
     })
 }
 
@@ -53,11 +56,12 @@ impl Resource for NetworkAcl {
     }
 
     fn fields(&self, Context { state, subnets, .. }: &Context<'_>) -> Value {
-        let entries = self.entries.iter().cloned().chain(both_directions(DENY_ALL)).map(|entry| {
-            let (field, range) = if entry.ipv6 { ("ipv6CidrBlock", "::/0") } else { ("cidrBlock", "0.0.0.0/0") };
-            let action = if entry.number == DENY_ALL { "deny" } else { "allow" };
-            json!({"ruleNumber": entry.number, "egress": entry.egress, "protocol": "-1", "ruleAction": action, field: range})
-        });
+        let entries = self
+            .entries
+            .iter()
+            .cloned()
+            .chain(both_directions(DENY_ALL))
+            .map(describe_entry);
         let subnets = subnets
             .iter()
             .filter(|subnet| subnet.vpc == self.vpc && subnet.network_acl_id() == self.id);
@@ -71,6 +75,32 @@ impl Resource for NetworkAcl {
             "associationSet": Vec::from_iter(associations),
         })
     }
+}
+
+fn describe_entry(entry: AclEntry) -> Value {
+    let (field, everyone) = if entry.ipv6 {
+        ("ipv6CidrBlock", "::/0")
+    } else {
+        ("cidrBlock", "0.0.0.0/0")
+    };
+    let action = if entry.denies { "deny" } else { "allow" };
+    let mut fields = json!({"ruleNumber": entry.number, "egress": entry.egress, "protocol": "-1", "ruleAction": action, field: everyone});
+
+    if let Some(filter) = entry.filter {
+        fields["protocol"] = filter.protocol.into();
+        fields[field] = json!(filter.range);
+        fields["portRange"] = json!(
+            filter
+                .ports
+                .map(|[from, to]| json!({"from": from, "to": to}))
+        );
+        fields["icmpTypeCode"] = json!(
+            filter
+                .icmp
+                .map(|[kind, code]| json!({"type": kind, "code": code}))
+        );
+    }
+    fields
 }
 
 fn association(subnet: &Subnet) -> String {
@@ -118,11 +148,22 @@ pub(super) struct EntryRequest {
     rule_action: String,
     cidr_block: Option<String>,
     ipv6_cidr_block: Option<String>,
-    /// AWS also ignores the ports of an entry for all protocols.
-    #[serde(rename = "PortRange")]
-    _port_range: Option<Value>,
-    #[serde(rename = "Icmp")]
-    _icmp: Option<Value>,
+    port_range: Option<PortRange>,
+    icmp: Option<Icmp>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct PortRange {
+    from: i32,
+    to: i32,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct Icmp {
+    r#type: i32,
+    code: i32,
 }
 
 impl EntryRequest {
@@ -131,40 +172,98 @@ impl EntryRequest {
             .iter()
             .position(|entry| entry.number == self.rule_number && entry.egress == self.egress)
     }
+
+    fn missing(&self) -> ApiError {
+        not_found(
+            "InvalidNetworkAclEntry.NotFound",
+            "network ACL entry",
+            &self.rule_number.to_string(),
+        )
+    }
+
+    fn to_entry(&self, state: &ClusterState, acl: &NetworkAcl) -> Result<AclEntry, ApiError> {
+        let number = self.rule_number;
+        if !(1..DENY_ALL).contains(&number) {
+            return Err(invalid("RuleNumber must be between 1 and 32766"));
+        }
+        let denies = self.rule_action.eq_ignore_ascii_case("deny");
+        if !denies && !self.rule_action.eq_ignore_ascii_case("allow") {
+            return Err(invalid("RuleAction must be allow or deny"));
+        }
+
+        let filter = self.filter()?;
+        let ipv6 = matches!(filter.range, IpNet::V6(_));
+        let filter =
+            Some(filter).filter(|filter| filter.protocol != "-1" || filter.range.prefix_len() > 0);
+        if filter.is_some() {
+            let accepted = state
+                .settings
+                .require_accepted(&NETWORK_ACL_FILTERS, &format!("Network ACL entry {number}"));
+            accepted.map_err(|message| fault("UnsupportedOperation", message))?;
+        } else if denies {
+            check_enforceable(state, &acl.vpc)?;
+        }
+
+        Ok(AclEntry {
+            number,
+            egress: self.egress,
+            ipv6,
+            denies,
+            filter,
+        })
+    }
+
+    fn filter(&self) -> Result<AclFilter, ApiError> {
+        let range = match (&self.cidr_block, &self.ipv6_cidr_block) {
+            (Some(range), None) | (None, Some(range)) => resource::parse_range(range)?,
+            _ => return Err(invalid("An entry needs either CidrBlock or Ipv6CidrBlock")),
+        };
+        let protocol = match self.protocol.to_ascii_lowercase().as_str() {
+            "all" | "-1" => -1,
+            "icmp" => 1,
+            "tcp" => 6,
+            "udp" => 17,
+            other => other
+                .parse::<u8>()
+                .map_err(|_| invalid("Protocol must be a number, or -1 for all"))?
+                .into(),
+        };
+
+        // As in AWS, the ports and types of another protocol are ignored.
+        let ports = self
+            .port_range
+            .as_ref()
+            .filter(|_| [6, 17].contains(&protocol));
+        let icmp = self.icmp.as_ref().filter(|_| [1, 58].contains(&protocol));
+        Ok(AclFilter {
+            protocol: i16::to_string(&protocol),
+            range,
+            ports: ports.map(|ports| [ports.from, ports.to]),
+            icmp: icmp.map(|icmp| [icmp.r#type, icmp.code]),
+        })
+    }
 }
 
 pub(super) async fn create_entry(api: &Api, request: EntryRequest) -> Result<Value, ApiError> {
-    let number = request.rule_number;
-    let ranges = (
-        request.cidr_block.as_deref(),
-        request.ipv6_cidr_block.as_deref(),
-    );
-    let is_everyone = matches!(ranges, (Some("0.0.0.0/0"), None) | (None, Some("::/0")));
-    if !is_everyone
-        || request.protocol != "-1"
-        || !request.rule_action.eq_ignore_ascii_case("allow")
-    {
-        let message = format!(
-            "Network ACL entry {number} cannot be enforced. An entry must allow all protocols for 0.0.0.0/0 or ::/0. \
-             Use security groups to filter by address or port."
-        );
-        return Err(fault("UnsupportedOperation", message));
-    }
-    if !(1..DENY_ALL).contains(&number) {
-        return Err(invalid("RuleNumber must be between 1 and 32766"));
-    }
-    resource::change(api, &request.network_acl_id, &|_, acl| {
+    resource::change(api, &request.network_acl_id, &|state, acl| {
+        let entry = request.to_entry(state, acl)?;
         if request.position(acl).is_some() {
             return Err(fault(
                 "NetworkAclEntryAlreadyExists",
-                format!("Network ACL entry {number} already exists"),
+                format!("Network ACL entry {} already exists", entry.number),
             ));
         }
-        acl.entries.push(AclEntry {
-            number,
-            egress: request.egress,
-            ipv6: ranges.1.is_some(),
-        });
+        acl.entries.push(entry);
+        Ok(())
+    })
+    .await
+}
+
+pub(super) async fn replace_entry(api: &Api, request: EntryRequest) -> Result<Value, ApiError> {
+    resource::change::<NetworkAcl>(api, &request.network_acl_id, &|state, acl| {
+        check_enforceable(state, &acl.vpc)?;
+        let position = request.position(acl).ok_or_else(|| request.missing())?;
+        acl.entries[position] = request.to_entry(state, acl)?;
         Ok(())
     })
     .await
@@ -173,15 +272,8 @@ pub(super) async fn create_entry(api: &Api, request: EntryRequest) -> Result<Val
 pub(super) async fn delete_entry(api: &Api, request: EntryRequest) -> Result<Value, ApiError> {
     resource::change::<NetworkAcl>(api, &request.network_acl_id, &|state, acl| {
         check_enforceable(state, &acl.vpc)?;
-        let missing = || {
-            not_found(
-                "InvalidNetworkAclEntry.NotFound",
-                "network ACL entry",
-                &request.rule_number.to_string(),
-            )
-        };
         acl.entries
-            .remove(request.position(acl).ok_or_else(missing)?);
+            .remove(request.position(acl).ok_or_else(|| request.missing())?);
         Ok(())
     })
     .await

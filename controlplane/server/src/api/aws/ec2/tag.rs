@@ -5,8 +5,8 @@ use roadstead_core::state::document::Tags;
 use roadstead_core::state::document::compute::{KeyPair, LaunchTemplate};
 use roadstead_core::state::document::security_group::SecurityGroup;
 use roadstead_core::state::document::vpc::{
-    EgressOnlyGateway, ElasticIp, FlowLog, InternetGateway, NatGateway, NetworkAcl, RouteTable,
-    Subnet, Vpc, VpcEndpoint,
+    DhcpOptions, EgressOnlyGateway, ElasticIp, FlowLog, InternetGateway, NatGateway, NetworkAcl,
+    PeeringConnection, PrefixList, RouteTable, Subnet, Vpc, VpcEndpoint,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -167,6 +167,9 @@ tagged! {
     "eipalloc" "elastic-ip": ElasticIp,
     "vpce" "vpc-endpoint": VpcEndpoint,
     "fl" "vpc-flow-log": FlowLog,
+    "pcx" "vpc-peering-connection": PeeringConnection,
+    "pl" "prefix-list": PrefixList,
+    "dopt" "dhcp-options": DhcpOptions,
     "key" "key-pair": KeyPair,
     "lt" "launch-template": LaunchTemplate,
 }

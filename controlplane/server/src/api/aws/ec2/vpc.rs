@@ -6,8 +6,8 @@ use ipnet::{Ipv4Net, Ipv6Net};
 use roadstead_core::ClusterState;
 use roadstead_core::state::document::security_group::{NETWORK, SecurityGroup};
 use roadstead_core::state::document::vpc::{
-    EgressOnlyGateway, InternetGateway, NatGateway, NetworkAcl, RouteTable, Subnet, Vpc,
-    VpcEndpoint, default_vpc_id, derived_id,
+    EgressOnlyGateway, InternetGateway, NatGateway, NetworkAcl, PeeringConnection, RouteTable,
+    Subnet, Vpc, VpcEndpoint, default_vpc_id, derived_id,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -29,6 +29,7 @@ impl Resource for Vpc {
         ("vpc-id", "vpcId"),
         ("isDefault is-default", "isDefault"),
         ("state", "state"),
+        ("dhcp-options-id", "dhcpOptionsId"),
         ("owner-id", "ownerId"),
         ("cidr cidr-block", "cidrBlock"),
         (
@@ -63,7 +64,7 @@ impl Resource for Vpc {
             "cidrBlock": self.range,
             "cidrBlockAssociationSet": Vec::from_iter(self.ranges().map(|range| ipv4_association(self, *range))),
             "ipv6CidrBlockAssociationSet": ipv6_association(self, state).map(|association| [association]),
-            "dhcpOptionsId": "default",
+            "dhcpOptionsId": self.dhcp_options.as_deref().unwrap_or("default"),
             "instanceTenancy": "default",
             "isDefault": self.id == default_vpc_id(state),
         })
@@ -329,6 +330,9 @@ fn dependent(state: &ClusterState, Vpc { id, .. }: &Vpc) -> Result<Option<String
         first(state, |gateway: &EgressOnlyGateway| gateway.vpc == *id)?,
         first(state, |gateway: &NatGateway| gateway.vpc == *id)?,
         first(state, |endpoint: &VpcEndpoint| endpoint.vpc == *id)?,
+        first(state, |connection: &PeeringConnection| {
+            connection.requester.vpc == *id || connection.accepter.vpc == *id
+        })?,
     ];
     Ok(dependents.into_iter().flatten().next())
 }

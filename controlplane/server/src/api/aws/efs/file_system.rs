@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{
-    Kind, change, check_token, choice, conflict, find, invalid, page, policy, require, tag,
+    Kind, change, check_token, choice, conflict, find, invalid, page, policy, require_backups, tag,
     without_nulls,
 };
 use crate::api::Api;
@@ -61,7 +61,7 @@ pub(super) async fn create(api: &Api, request: CreateFileSystemRequest) -> Resul
             .map_err(bad_request)?;
     }
     if request.backup {
-        require(&state, Assumption::BackedUp, "back up")?;
+        require_backups(&state)?;
     }
     let tags = pairs(request.tags);
     tag::check(&tags)?;

@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 
 use roadstead_core::state::document::file_system::FileSystem;
-use roadstead_core::state::settings::efs::Assumption;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::file_system::FileSystemRequest;
-use super::{Kind, change, choice, invalid, not_found, require};
+use super::{Kind, change, choice, invalid, not_found, require_backups};
 use crate::api::Api;
 use crate::api::aws::iam::policy_document;
 use crate::error::ApiError;
@@ -86,7 +85,7 @@ pub(super) async fn put_backup(
         &request.file_system_id,
         &|state, system| {
             if enabled {
-                require(state, Assumption::BackedUp, "back up")?;
+                require_backups(state)?;
             }
             system.backed_up = enabled;
             Ok(())

@@ -1,6 +1,7 @@
 //! Web ACLs.
 
 use roadstead_core::ClusterState;
+use roadstead_core::difference::MANAGED_WAF_RULES;
 use roadstead_core::state::document::Tag;
 use roadstead_core::state::document::waf::{Rules, WebAcl};
 use serde::Deserialize;
@@ -40,8 +41,19 @@ pub(super) async fn create(api: &Api, request: WebAclRequest) -> Result<Value, A
     resource::check_scope(&request.scope)?;
     let content = request.content();
     let acl = resource::new(request.name, request.description, request.tags, content);
-    CompiledAcl::new(&*api.read().await?, &acl).map_err(invalid)?;
+    check(&*api.read().await?, &acl)?;
     resource::create(api, acl).await
+}
+
+fn check(state: &ClusterState, acl: &WebAcl) -> Result<(), ApiError> {
+    if let Some(name) = acl.content.managed_group() {
+        let option = format!("The managed rule group {name}");
+        state
+            .settings
+            .require_accepted(&MANAGED_WAF_RULES, &option)
+            .map_err(invalid)?;
+    }
+    CompiledAcl::new(state, acl).map(drop).map_err(invalid)
 }
 
 pub(super) fn describe(state: &ClusterState, acl: WebAcl) -> Value {
@@ -84,7 +96,7 @@ pub(super) async fn update(api: &Api, request: WebAclRequest) -> Result<Value, A
                 content: content.clone(),
                 ..acl
             };
-            CompiledAcl::new(state, &acl).map_err(invalid)?;
+            check(state, &acl)?;
             Ok(Some(acl))
         })
         .await

@@ -76,7 +76,6 @@ pub(super) const ABSENT: &[(&str, &[&str], &str)] = &[
 /// Fields that no request accepts, at any nesting level.
 pub(super) const UNSUPPORTED_FIELDS: &[(&str, &str)] = &[
     ("DryRun", "dry runs are not supported"),
-    ("PolicyDocument", "an endpoint's policy cannot be enforced"),
     ("SubnetConfiguration", "endpoints have no addresses"),
     ("LoadBalancerNames", "there are no Classic Load Balancers"),
     ("NextToken", "results are not paginated"),
@@ -172,6 +171,24 @@ pub(super) const INERT: &[(&str, &[&str], &[&str], &str)] = &[
             "*Feedback*",
         ],
         "retries are fixed, and messages are neither signed nor logged",
+    ),
+    (
+        "ec2",
+        &["CreateDhcpOptions"],
+        &["*"],
+        "tasks use Roadstead's resolver",
+    ),
+    (
+        "ec2",
+        &["ModifyVpcPeeringConnectionOptions"],
+        &["*"],
+        "service names resolve in every VPC",
+    ),
+    (
+        "logs",
+        &["PutSubscriptionFilter"],
+        &["*"],
+        "it needs the difference `subscription-filters`, and no events are delivered",
     ),
     ("ec2", &["CreateFlowLogs"], &["*"], "no traffic is recorded"),
     (
@@ -367,7 +384,7 @@ pub(super) const INERT: &[(&str, &[&str], &[&str], &str)] = &[
         "ec2",
         &["AuthorizeSecurityGroup*"],
         &["Ipv6Ranges", "PrefixListIds"],
-        "tasks use only IPv4, and prefix lists are empty",
+        "tasks use only IPv4, and AWS's own prefix lists are empty",
     ),
     (
         "ecr",
