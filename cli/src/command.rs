@@ -100,7 +100,7 @@ Examples:
     Compose(apply::compose::Command),
     /// Preview a service update, a drain or the loss of a host.
     ///
-    /// Runs the scheduler on a copy of the cluster's state, and changes nothing.
+    /// Runs the scheduler on a copy of the cluster's state, or checks a Terraform plan. Changes nothing.
     #[command(subcommand)]
     Plan(plan::Command),
     /// Print a login link for the web console.

@@ -30,8 +30,8 @@ pub enum InputError {
     },
     #[error("cannot read from the terminal")]
     Typed(#[source] io::Error),
-    #[error("{file} is larger than the 1 MiB limit")]
-    Large { file: String },
+    #[error("{file} is larger than the {} MiB limit", .limit >> 20)]
+    Large { file: String, limit: u64 },
     #[error("{file} is not a readable text file: {what}")]
     Text { file: String, what: String },
     #[error("{file} is not valid JSON: {what}")]
@@ -110,27 +110,31 @@ pub fn parse(text: &str) -> Result<Value, String> {
 /// # Errors
 /// Fails if the file cannot be read, is too large, or is not text.
 pub fn read_text(file: &str) -> Result<String, InputError> {
-    let bytes = read_bytes(file)?;
+    read_text_up_to(file, MAX_INPUT_BYTES)
+}
+
+/// Like [`read_text`], for a file that a program has generated.
+///
+/// # Errors
+/// Fails if the file cannot be read, has more than `limit` bytes, or is not text.
+pub fn read_text_up_to(file: &str, limit: u64) -> Result<String, InputError> {
+    let bytes = read_bytes(file, limit)?;
     text::decode(bytes).map_err(|what| InputError::Text {
         file: file.to_owned(),
         what,
     })
 }
 
-fn read_bytes(file: &str) -> Result<Vec<u8>, InputError> {
+fn read_bytes(file: &str, limit: u64) -> Result<Vec<u8>, InputError> {
     let mut bytes = Vec::new();
     let read = match file {
-        "-" => io::stdin()
-            .take(MAX_INPUT_BYTES + 1)
-            .read_to_end(&mut bytes),
-        path => {
-            File::open(path).and_then(|file| file.take(MAX_INPUT_BYTES + 1).read_to_end(&mut bytes))
-        }
+        "-" => io::stdin().take(limit + 1).read_to_end(&mut bytes),
+        path => File::open(path).and_then(|file| file.take(limit + 1).read_to_end(&mut bytes)),
     };
     let file = file.to_owned();
     match read {
         Err(cause) => Err(InputError::Read { file, cause }),
-        Ok(length) if length as u64 > MAX_INPUT_BYTES => Err(InputError::Large { file }),
+        Ok(length) if length as u64 > limit => Err(InputError::Large { file, limit }),
         Ok(_) => Ok(bytes),
     }
 }

@@ -10,7 +10,7 @@ pub const NEUTRAL_VALUES: &[(&str, &str)] = &[
         "false",
         "AllUsers DryRun EnablePublicDNSFallback ForceOverwriteReplicaSecret ignoreApplicationStopFailures \
          IgnoreClientCertificateExpiry IncludeDeletedGroups IncludePlannedDeletion Ipv6Native LocalTarget \
-         MapCustomerOwnedIpOnLaunch MultiValueAnswer QuicCidEncryptionEnabled ResetMaxSigninSessionDuration ResetPolicy \
+         MapCustomerOwnedIpOnLaunch MultiValueAnswer QuicCidEncryptionEnabled ResetMaxSigninSessionDuration \
          ResolveAlias Shared updateOutdatedInstancesOnly",
     ),
     ("true", "startFromHead"),

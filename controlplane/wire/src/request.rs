@@ -71,6 +71,18 @@ impl fmt::Display for Problem {
 /// # Errors
 /// Returns all invalid values. A message's own errors come before those nested in its fields.
 pub fn read<T: DeserializeOwned>(value: &Value) -> Result<T, Vec<Problem>> {
+    read_with(value, false)
+}
+
+/// Like [`read`], but skips the fields that ECS does not have, as AWS's SDKs do.
+///
+/// # Errors
+/// Returns all invalid values and unsupported fields.
+pub fn read_known<T: DeserializeOwned>(value: &Value) -> Result<T, Vec<Problem>> {
+    read_with(value, true)
+}
+
+fn read_with<T: DeserializeOwned>(value: &Value, skips_unknown: bool) -> Result<T, Vec<Problem>> {
     let problems = RefCell::default();
     let read = T::deserialize(Reader {
         value,
@@ -78,6 +90,7 @@ pub fn read<T: DeserializeOwned>(value: &Value) -> Result<T, Vec<Problem>> {
         around: Vec::new(),
         verbatim: false,
         is_environment: false,
+        skips_unknown,
         problems: &problems,
     });
     let problems = problems.into_inner();
@@ -133,6 +146,7 @@ struct Reader<'a> {
     verbatim: bool,
     /// Whether the value is the list of a container's variables.
     is_environment: bool,
+    skips_unknown: bool,
     problems: &'a RefCell<Vec<Problem>>,
 }
 
@@ -171,6 +185,7 @@ impl<'a> Reader<'a> {
             around: self.around.clone(),
             verbatim: self.verbatim,
             is_environment: false,
+            skips_unknown: self.skips_unknown,
             problems: self.problems,
         }
     }
@@ -309,7 +324,9 @@ impl<'a> Reader<'a> {
                 }
                 None if defaults::is_neutral_value(name, value) => {}
                 None if self.around.is_empty() && defaults::is_neutral_field(name) => {}
-                None if unsupported.is_none() => self.note(&path, self.unknown(name, fields)),
+                None if unsupported.is_none() && !self.skips_unknown => {
+                    self.note(&path, self.unknown(name, fields));
+                }
                 None => {}
             }
         }

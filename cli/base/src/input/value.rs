@@ -7,7 +7,7 @@ use std::os::fd::AsFd;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::termios::{LocalFlags, SetArg, Termios, tcgetattr, tcsetattr};
 
-use super::{InputError, read_bytes};
+use super::{InputError, MAX_INPUT_BYTES, read_bytes};
 
 /// Linux's terminals discard the rest of a line after this many bytes.
 const MAX_TYPED: usize = 4095;
@@ -20,12 +20,12 @@ const PASTE_TIMEOUT_MS: u8 = 50;
 /// Fails when it cannot be read, or is far too large.
 pub fn read_value(name: &str, file: Option<&str>) -> Result<Vec<u8>, InputError> {
     if let Some(file) = file {
-        return read_bytes(file);
+        return read_bytes(file, MAX_INPUT_BYTES);
     }
     if io::stdin().is_terminal() {
         return typed(name).map_err(InputError::Typed);
     }
-    let mut value = read_bytes("-")?;
+    let mut value = read_bytes("-", MAX_INPUT_BYTES)?;
     if let Some(warning) = trim_piped(&mut value) {
         eprintln!("warning: {warning}");
     }

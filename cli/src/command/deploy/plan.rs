@@ -1,5 +1,7 @@
 //! `ctl plan`: previews a change. The exit code reports whether every service would reach a steady state.
 
+mod terraform;
+
 use clap::Subcommand;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
@@ -39,11 +41,21 @@ Examples:
         #[arg(required = true)]
         instances: Vec<String>,
     },
+    /// Check a Terraform plan before you apply it.
+    ///
+    /// Lists the settings that Roadstead rejects or ignores, the resources that must stay in AWS, the tasks that no host can run, and the
+    /// values that are not known before the apply. Nothing is changed. Exits with code 1 if the apply would stop, or a task cannot run.
+    #[command(after_help = "\
+Examples:
+  terraform plan -out plan.bin && terraform show -json plan.bin | ctl plan terraform -
+  ctl plan terraform plan.json --skip-provider aws.amazon")]
+    Terraform(terraform::Args),
 }
 
 pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     let mut request = Box::<PlanRequest>::default();
     match command {
+        Command::Terraform(args) => return Box::pin(terraform::run(&args, connection)).await,
         Command::Update(update) => *request = update::planned(connection, &update).await?,
         Command::Drain { instances } => {
             request.drained_instances = short_id::instances(connection, instances).await?;
