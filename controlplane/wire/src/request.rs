@@ -5,6 +5,7 @@
 //! so that parsing can continue. A request with errors is never sent.
 
 mod empty;
+mod words;
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -90,6 +91,7 @@ fn read_with<T: DeserializeOwned>(value: &Value, skips_unknown: bool) -> Result<
         around: Vec::new(),
         verbatim: false,
         is_environment: false,
+        words: "",
         skips_unknown,
         problems: &problems,
     });
@@ -146,6 +148,8 @@ struct Reader<'a> {
     verbatim: bool,
     /// Whether the value is the list of a container's variables.
     is_environment: bool,
+    /// The words that the value, or each of its items, may have in any letter case.
+    words: &'static str,
     skips_unknown: bool,
     problems: &'a RefCell<Vec<Problem>>,
 }
@@ -185,6 +189,7 @@ impl<'a> Reader<'a> {
             around: self.around.clone(),
             verbatim: self.verbatim,
             is_environment: false,
+            words: self.words,
             skips_unknown: self.skips_unknown,
             problems: self.problems,
         }
@@ -231,7 +236,10 @@ impl<'a> Reader<'a> {
     }
 
     fn text(&self) -> String {
-        let text = self.value.text().map(str::to_owned);
+        let text = self
+            .value
+            .text()
+            .map(|text| words::standard(self.words, text).to_owned());
         text.unwrap_or_else(|| {
             self.misfit("a string");
             String::new()
@@ -320,6 +328,7 @@ impl<'a> Reader<'a> {
                     reader.around.push((self.path.clone(), fields));
                     reader.verbatim = verbatim || is_cleared;
                     reader.is_environment = empty::is_environment(message, field);
+                    reader.words = words::of_field(message, field);
                     known.push((field, reader));
                 }
                 None if defaults::is_neutral_value(name, value) => {}

@@ -63,6 +63,20 @@ fn what_says_nothing_is_dropped_at_every_level() {
 }
 
 #[test]
+fn a_fixed_word_may_have_any_letter_case_but_free_text_keeps_its_own() {
+    let with = |protocol: &str, limit: &str| {
+        container(&format!(
+            r#""name": "TCP", "portMappings": [{{"name": "UDP", "protocol": "{protocol}"}}, {{"protocol": "Sctp"}}], "ulimits": [{{"name": "{limit}"}}]"#
+        ))
+    };
+    let read = with("TCP", "NoFile");
+
+    assert_eq!(read, with("tcp", "nofile"));
+    assert_eq!((read.name(), read.port_mappings[0].name()), ("TCP", "UDP"));
+    assert_eq!(read.port_mappings[1].protocol(), "Sctp");
+}
+
+#[test]
 fn an_empty_argument_and_an_empty_label_are_kept() {
     let read = container(
         r#""command": ["grep", "", "/etc/hosts"], "dockerLabels": {"public": "", "Team": "shop"}"#,
