@@ -1,6 +1,6 @@
 //! The settings of AWS that Roadstead cannot honour.
 //!
-//! Handlers, `ctl doctor`, `ctl plan terraform` and the compatibility page read this one table.
+//! Handlers, `ctl doctor`, `ctl plan terraform`, the import and the compatibility page read this one table.
 
 mod table;
 

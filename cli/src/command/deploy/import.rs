@@ -20,6 +20,7 @@ use roadstead_base::error::Error;
 use roadstead_base::output::terminal::plain;
 use roadstead_base::output::{self, Format};
 use roadstead_base::runtime;
+use roadstead_core::difference::Difference;
 use serde_json::{Value as Json, json};
 
 use crate::views::arn::last_part;
@@ -93,6 +94,11 @@ impl Report {
         if !fields.is_empty() {
             self.note(resource, format!("left out {}", fields.join(", ")));
         }
+    }
+
+    fn difference(&mut self, resource: &str, difference: &Difference) {
+        let (subject, explanation) = (difference.subject, difference.explanation());
+        self.note(resource, format!("{subject}: {explanation}"));
     }
 
     /// Returns a converted resource, or records why it was left out.

@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use roadstead_client::proto::ecs::{ContainerDefinition, RegisterTaskDefinitionRequest};
+use roadstead_core::difference::SERVICE_MESHES;
 use serde_json::Value as Json;
 
 use super::fields;
@@ -20,6 +21,12 @@ pub(super) struct Definition {
 pub(super) fn convert(source: &Json, resource: &str, report: &mut Report) -> Result<Definition> {
     let (mut request, unsupported) = fields::partial::<RegisterTaskDefinitionRequest>(source, &[])?;
     report.left_out(resource, &unsupported);
+    if unsupported
+        .iter()
+        .any(|field| field == "proxyConfiguration")
+    {
+        report.difference(resource, &SERVICE_MESHES);
+    }
     let mut is_supported = unsupported
         .iter()
         .all(|path| OPTIONAL.iter().any(|field| path.ends_with(*field)));

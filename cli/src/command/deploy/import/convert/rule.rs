@@ -6,6 +6,7 @@ use anyhow::{Result, ensure};
 use roadstead_client::proto::elb::{
     Action, CreateRuleRequest, CreateTargetGroupRequest, FixedResponseActionConfig, RuleCondition,
 };
+use roadstead_core::difference::COGNITO_LOGIN;
 use serde_json::Value as Json;
 
 use super::fields;
@@ -73,6 +74,9 @@ pub(super) fn actions(
     let mut actions = Vec::new();
     for source in items(source) {
         let kind = text(&source["type"]);
+        if ["authenticate-cognito", "jwt-validation"].contains(&kind) {
+            report.difference(resource, &COGNITO_LOGIN);
+        }
         ensure!(
             ["forward", "redirect", "fixed-response"].contains(&kind),
             "the action {kind} cannot be imported"

@@ -4,6 +4,7 @@ use std::mem::take;
 
 use anyhow::{Result, ensure};
 use roadstead_client::proto::ecs::CreateServiceRequest;
+use roadstead_core::difference::{PUBLIC_IPS, SERVICE_MESHES};
 use serde_json::Value as Json;
 
 use super::fields;
@@ -84,6 +85,15 @@ pub(super) fn convert(
         }
     }
     report.left_out(resource, &left_out);
+    if left_out
+        .iter()
+        .any(|field| field == "vpcLatticeConfigurations")
+    {
+        report.difference(resource, &SERVICE_MESHES);
+    }
+    if source["networkConfiguration"]["awsvpcConfiguration"]["assignPublicIp"] == "ENABLED" {
+        report.difference(resource, &PUBLIC_IPS);
+    }
     if deployments.len() > 1 {
         report.note(
             resource,

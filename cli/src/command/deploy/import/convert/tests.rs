@@ -124,6 +124,11 @@ fn a_service_that_loses_its_route_is_held_back() {
             "403 by default",
         ),
         (
+            "defaultActions",
+            json!([{"type": "authenticate-cognito"}, forward()]),
+            "Use authenticate-oidc with the user pool's endpoints",
+        ),
+        (
             "mutualAuthentication",
             json!({"mode": "verify", "trustStoreArn": "a"}),
             "trustStoreArn",
