@@ -292,6 +292,13 @@ fn document_settings(state: &ClusterState) -> Vec<Note> {
                 .map(|acl| acl.name),
         ),
         note(
+            &difference::WAF_LOGGING,
+            readable::<WebAcl>(state)
+                .into_iter()
+                .filter(|acl| acl.content.logging.is_some())
+                .map(|acl| acl.name),
+        ),
+        note(
             &difference::AWS_PREFIX_LISTS,
             readable::<SecurityGroup>(state)
                 .into_iter()

@@ -130,6 +130,9 @@ differences! {
         WAF_METRICS "waf-metrics": "metrics, sampled requests and Count rules of web ACLs",
             "Only blocked requests are counted and logged, with the reason web_acl.",
             "";
+        WAF_LOGGING "waf-logging": "logging configurations of web ACLs",
+            "Nothing is delivered to their destinations.",
+            "The load balancer's access log has the blocked requests, with the reason web_acl.";
         AWS_PREFIX_LISTS "aws-prefix-lists": "security group rules for AWS's prefix lists",
             "They allow no traffic.",
             "Add rules for the address ranges.";

@@ -7,6 +7,7 @@ use crate::Command;
 use crate::state::container_instance::InstanceCondition;
 use crate::state::document::DocumentKind;
 use crate::state::document::vpc::{AclEntry, NetworkAcl};
+use crate::state::document::waf::WebAcl;
 use crate::state::load_balancer::Condition;
 use crate::state::registry::{RegistryChange, RepositoryChange};
 use crate::state::release::{Progress, Release, ReleaseChange, Step};
@@ -131,7 +132,14 @@ fn document_feature(kind: DocumentKind, text: Option<&str>) -> Option<&'static s
     let is_new_entry = |entry: &AclEntry| entry.denies || entry.filter.is_some();
     let acl = text.filter(|_| kind == DocumentKind::NetworkAcl);
     let acl = acl.and_then(|text| serde_json::from_str::<NetworkAcl>(text).ok());
+    let web_acl = text.filter(|_| kind == DocumentKind::WebAcl);
+    let web_acl = web_acl.and_then(|text| serde_json::from_str::<WebAcl>(text).ok());
+
     first([
+        (
+            web_acl.is_some_and(|acl| acl.content.logging.is_some()),
+            "logging configurations of web ACLs",
+        ),
         (
             kind >= DocumentKind::PeeringConnection,
             "peering, prefix lists, DHCP options or subscription filters",

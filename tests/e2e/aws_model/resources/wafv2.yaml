@@ -16,6 +16,13 @@ resources:
         DefaultAction: !pair [{Allow: {}}, {Block: {}}]
         Rules: [{Action: !pair [{Block: {}}, {Count: {}}], Statement: !pair [{RateBasedStatement: {Limit: 100, AggregateKeyType: IP}}, {RateBasedStatement: {Limit: 200, AggregateKeyType: IP}}]}]
     not_sent: {"*Action Rules.RuleLabels Rules.C*Config": "rules are stored whole, and their unsupported parts are rejected by value"}
+  - create: PutLoggingConfiguration
+    key: "{ResourceArn: LoggingConfiguration.ResourceArn}"
+    read: {GetLoggingConfiguration: "@"}
+    put: [PutLoggingConfiguration]
+    delete: DeleteLoggingConfiguration
+    examples: [{LoggingConfiguration: {ResourceArn: $web_acl, LogDestinationConfigs: !pair [[one], [two]], RedactedFields: !pair [[{Method: {}}], [{UriPath: {}}]]}}]
+    not_sent: {"LoggingConfiguration.RedactedFields*": "the fields are stored whole"}
   - create: AssociateWebACL
     key: "{ResourceArn: ResourceArn}"
     read: {GetWebACLForResource: "{WebACLArn: WebACL.ARN}"}

@@ -35,6 +35,20 @@ pub struct Rules {
     pub default_action: Value,
     pub rules: Vec<Value>,
     pub visibility: Value,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub logging: Option<LoggingConfiguration>,
+}
+
+/// Stored without effect.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct LoggingConfiguration {
+    pub resource_arn: String,
+    pub log_destination_configs: Vec<String>,
+    pub redacted_fields: Vec<Value>,
+    pub logging_filter: Value,
+    pub log_type: Option<String>,
+    pub log_scope: Option<String>,
 }
 
 impl Rules {

@@ -2,6 +2,7 @@
 
 mod association;
 mod ip_set;
+mod logging;
 mod resource;
 mod web_acl;
 
@@ -27,6 +28,9 @@ operations! {
         ListWebACLs: web_acl::list, read(Global(Viewer));
         UpdateWebACL: web_acl::update, write(Global(Operator)).on(&[on::waf]);
         DeleteWebACL: web_acl::delete, write(Global(Operator)).on(&[on::waf]);
+        PutLoggingConfiguration: logging::put, write(Global(Operator)).on(&[on::logged_web_acl]);
+        GetLoggingConfiguration: logging::get, read(Global(Viewer)).on(&[on::waf]);
+        DeleteLoggingConfiguration: logging::delete, write(Global(Operator)).on(&[on::waf]);
         AssociateWebACL: association::associate, write(Global(Operator)).on(&[on::waf]);
         DisassociateWebACL: association::disassociate, write(Global(Operator)).on(&[on::waf]);
         GetWebACLForResource: association::get, read(Global(Viewer)).on(&[on::waf]);

@@ -342,6 +342,14 @@ pub(crate) fn code_deploy(subject: &Subject<'_>) -> Vec<String> {
     [named, deployments, tagged].concat()
 }
 
+pub(crate) fn logged_web_acl(subject: &Subject<'_>) -> Vec<String> {
+    let logging = subject.members.get("LoggingConfiguration");
+    let arn = logging.and_then(|logging| field(logging, "ResourceArn")?.text());
+    to_arns(Vec::from_iter(arn), &|text| {
+        crate::api::aws::waf::stored_arn(subject.state, text)
+    })
+}
+
 /// An ID can name an IP set or a web ACL.
 pub(crate) fn waf(subject: &Subject<'_>) -> Vec<String> {
     let named = |field| {

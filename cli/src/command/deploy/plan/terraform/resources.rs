@@ -23,7 +23,7 @@ const SUPPORTED: &str = "\
     sns_topic_subscription ssm_parameter subnet vpc vpc_dhcp_options vpc_dhcp_options_association vpc_endpoint \
     vpc_endpoint_route_table_association vpc_ipv4_cidr_block_association vpc_peering_connection vpc_peering_connection_accepter \
     vpc_peering_connection_options vpc_security_group_egress_rule vpc_security_group_ingress_rule wafv2_ip_set wafv2_web_acl \
-    wafv2_web_acl_association";
+    wafv2_web_acl_association wafv2_web_acl_logging_configuration";
 
 /// Every type of the services that Roadstead serves.
 const OF_SUPPORTED_SERVICES: &str = "\
@@ -124,6 +124,7 @@ rules! {
     ELASTIC_IPS { "eip": "", }
     EXEC_LOGGING { "ecs_cluster": "*.execute_command_configuration.log_configuration.*_name", }
     FLOW_LOGS { "flow_log": "", }
+    WAF_LOGGING { "wafv2_web_acl_logging_configuration": "", }
     LOAD_BALANCER_ATTRIBUTES { "lb": "*_logs.enabled", }
     LOG_RESOURCE_POLICIES { "cloudwatch_log_resource_policy": "", }
     PUBLIC_IPS { "ecs_service": "network_configuration.assign_public_ip", }

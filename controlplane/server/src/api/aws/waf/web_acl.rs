@@ -33,6 +33,7 @@ impl WebAclRequest {
             default_action: self.default_action.clone(),
             rules: self.rules.clone(),
             visibility: self.visibility_config.clone(),
+            logging: None,
         }
     }
 }
@@ -93,7 +94,10 @@ pub(super) async fn update(api: &Api, request: WebAclRequest) -> Result<Value, A
         .change(api, |state, acl: WebAcl| {
             let acl = WebAcl {
                 description: description.clone(),
-                content: content.clone(),
+                content: Rules {
+                    logging: acl.content.logging,
+                    ..content.clone()
+                },
                 ..acl
             };
             check(state, &acl)?;

@@ -193,6 +193,12 @@ pub(super) const INERT: &[(&str, &[&str], &[&str], &str)] = &[
     ("ec2", &["CreateFlowLogs"], &["*"], "no traffic is recorded"),
     (
         "wafv2",
+        &["PutLoggingConfiguration"],
+        &["*"],
+        "no logs are delivered",
+    ),
+    (
+        "wafv2",
         &["CreateWebACL", "UpdateWebACL"],
         &["VisibilityConfig"],
         "there are no metrics for single rules, and no sampled requests",
