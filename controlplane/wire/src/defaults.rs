@@ -8,8 +8,10 @@ use crate::json::Value;
 pub const NEUTRAL_VALUES: &[(&str, &str)] = &[
     (
         "false",
-        "AllUsers DryRun EnablePublicDNSFallback ForceOverwriteReplicaSecret ignoreApplicationStopFailures \
-         IgnoreClientCertificateExpiry IncludeDeletedGroups IncludePlannedDeletion Ipv6Native LocalTarget \
+        "AllowEgressFromLocalClassicLinkToRemoteVpc AllowEgressFromLocalVpcToRemoteClassicLink AllowMultipathResilience \
+         AllUsers DryRun EnablePublicDNSFallback ForceOverwriteReplicaSecret ignoreApplicationStopFailures \
+         IgnoreClientCertificateExpiry IncludeDeletedGroups IncludePlannedDeletion IpamPrefixListResolverSyncEnabled \
+         Ipv6Native LocalTarget ManagedByFirewallManager \
          MapCustomerOwnedIpOnLaunch MultiValueAnswer QuicCidEncryptionEnabled ResetMaxSigninSessionDuration \
          ResolveAlias Shared updateOutdatedInstancesOnly",
     ),

@@ -33,7 +33,8 @@ numbers = itertools.count()
 def page():
     """Returns the operations that work, and the members of each that are refused."""
     served = collections.defaultdict(dict)
-    for line in PAGE.read_text().splitlines():
+    text = PAGE.read_text()
+    for line in text[text.index("## ecs\n") :].splitlines():
         if line.startswith("## "):
             service = line[3:]
         elif line.startswith("| ") and not line.lower().startswith("| operation |"):

@@ -18,7 +18,8 @@ OPAQUE_SHAPES = {"Statement"}
 def served():
     """Returns the rejected fields of each supported operation, by service."""
     services = {}
-    for line in (ROOT / "docs/reference/aws-compatibility.md").read_text().splitlines():
+    page = (ROOT / "docs/reference/aws-compatibility.md").read_text()
+    for line in page[page.index("## ecs\n") :].splitlines():
         if line.startswith("## "):
             operations = services[line[3:]] = {}
         elif line.startswith("| ") and not line.startswith("| Operation |"):

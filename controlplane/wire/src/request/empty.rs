@@ -5,7 +5,13 @@ use std::sync::LazyLock;
 use crate::json::Value;
 
 /// Fields whose empty values are meaningful: arguments, labels, or a choice such as WAF's `{"Allow": {}}`.
-const VERBATIM: [&str; 4] = ["command", "entryPoint", "dockerLabels", "DefaultAction"];
+const VERBATIM: [&str; 5] = [
+    "command",
+    "entryPoint",
+    "dockerLabels",
+    "DefaultAction",
+    "RedactedFields",
+];
 /// Treated like `VERBATIM` when it is a map rather than a list.
 const TAGS: &str = "tags";
 /// Fields in which an empty value clears the existing setting.
@@ -92,8 +98,10 @@ pub(super) fn is_environment(message: &str, field: &str) -> bool {
 
 /// Returns whether a value is empty. In a verbatim map such as labels, only null values count as empty.
 pub(super) fn is_absent(value: &Value, verbatim: bool) -> bool {
+    let is_choice = |value: &Value| matches!(value, Value::Members(fields) if !fields.is_empty());
     match value {
         Value::Members(labels) if verbatim => labels.iter().all(|(_, value)| *value == Value::Null),
+        Value::List(values) if verbatim && values.iter().any(is_choice) => false,
         other => other.is_empty(),
     }
 }

@@ -96,6 +96,7 @@ resources:
     delete: DeleteManagedPrefixList
     examples: [{PrefixListName: office, AddressFamily: IPv4, MaxEntries: !pair [2, 3], Entries: [{Cidr: 192.0.2.0/24, Description: Paris}]}]
     not_sent: {AddEntries RemoveEntries CurrentVersion: the Terraform test changes entries}
+    not_cleared: {PrefixListName: a prefix list needs a name}
   - create: CreateInternetGateway
     key: "InternetGateway.{InternetGatewayId: InternetGatewayId, InternetGatewayIds: [InternetGatewayId]}"
     read: {DescribeInternetGateways: "InternetGateways[0]"}
@@ -138,6 +139,7 @@ resources:
       - {VpcEndpointType: Interface, VpcId: $vpc, ServiceName: com.amazonaws.us-east-1.logs, SubnetIds: [$subnet], SecurityGroupIds: [$group]}
       - {VpcEndpointType: Gateway, VpcId: $vpc, ServiceName: com.amazonaws.us-east-1.s3, RouteTableIds: [$routes2]}
     not_sent: {Add* Remove* Reset*: they edit other fields}
+    not_cleared: {PolicyDocument: ResetPolicy clears it}
   - create: CreateFlowLogs
     key: "{FlowLogIds: FlowLogIds}"
     read: {DescribeFlowLogs: "FlowLogs[0] | @ && merge(@, {ResourceIds: [ResourceId]})"}

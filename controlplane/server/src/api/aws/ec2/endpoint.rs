@@ -1,4 +1,4 @@
-//! VPC endpoints. They are stored and carry no traffic, so a request with an endpoint policy is rejected.
+//! VPC endpoints. They are stored and carry no traffic, so an endpoint policy is rejected until an admin accepts that.
 
 use std::collections::BTreeSet;
 
