@@ -14,7 +14,7 @@ mod exec;
 mod files;
 mod freezer;
 pub(crate) mod image;
-mod launch;
+pub(crate) mod launch;
 mod lease;
 mod managed;
 mod platform;

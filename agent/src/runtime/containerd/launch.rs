@@ -6,7 +6,7 @@
 
 mod attempt;
 mod labels;
-mod open_files;
+pub(crate) mod open_files;
 mod process;
 
 use containerd_client::services::v1::container::Runtime as RuntimeName;

@@ -42,7 +42,7 @@ pub(super) fn explain(definition: &ContainerDefinition, error: ContainerdError) 
     }
 }
 
-fn maximum() -> Option<u64> {
+pub(crate) fn maximum() -> Option<u64> {
     if !capability::of_machine().contains(&Capability::SysResource) {
         return own_limit();
     }

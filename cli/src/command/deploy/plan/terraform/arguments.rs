@@ -119,10 +119,12 @@ impl Walk<'_> {
                 return;
             };
             if *unknown == true {
-                // Without a list of harmless values, any value meets the difference. But it may turn out to be null.
+                // A key that comes from another resource is almost never null. Other values often are, or are harmless.
+                let is_key = outcome == Outcome::NeedsAcceptance && path.starts_with("kms_key");
                 if outcome != Outcome::NoEffect {
+                    let outcome = if is_key { outcome } else { Outcome::Unknown };
                     self.report
-                        .add_difference(Outcome::Unknown, difference, self.resource, path);
+                        .add_difference(outcome, difference, self.resource, path);
                 }
             } else if is_set(value, harmless) {
                 self.report

@@ -147,6 +147,18 @@ pub(super) fn obstacle(
         }
     }
 
+    let files = open_files(definition);
+    hosts.retain(|host| {
+        let limit = attribute(host, "roadstead.open-files").and_then(|text| text.parse().ok());
+        limit.is_none_or(|limit: i64| limit >= files)
+    });
+    if hosts.is_empty() {
+        let reason = format!(
+            "No suitable host allows a nofile ulimit of {files}. Lower it, or raise `fs.nr_open` and the agent's `LimitNOFILE`."
+        );
+        return Some((CONTAINERS, reason));
+    }
+
     let total = |own: Option<&String>, of_container: fn(&ContainerDefinition) -> i32| {
         let containers = definition
             .container_definitions
@@ -188,6 +200,16 @@ pub(super) fn obstacle(
         }
     }
     None
+}
+
+fn open_files(definition: &TaskDefinition) -> i64 {
+    let containers = definition.container_definitions.iter();
+    let limits = containers.flat_map(|container| &container.ulimits);
+    let limits = limits.filter(|limit| limit.name() == "nofile");
+    limits
+        .map(|limit| i64::from(limit.hard_limit()))
+        .max()
+        .unwrap_or_default()
 }
 
 pub(super) fn check_volume(

@@ -151,7 +151,7 @@ fn an_unknown_value_counts_only_if_it_comes_from_another_resource() {
     assert_eq!(summary(&check(&changes, &with(json!({})), &[], &[])), "");
     assert_eq!(
         summary(&check(&changes, &configured, &[], &[])),
-        "UNKNOWN encryption-at-rest"
+        "NEEDS_ACCEPTANCE encryption-at-rest"
     );
     assert_eq!(
         summary(&check(
@@ -162,6 +162,19 @@ fn an_unknown_value_counts_only_if_it_comes_from_another_resource() {
         )),
         ""
     );
+}
+
+#[test]
+fn an_unknown_value_that_may_be_harmless_does_not_fail_the_check() {
+    let mut rule = change("aws_network_acl_rule.a", &json!({}));
+    rule["change"]["after_unknown"] = json!({"cidr_block": true});
+    let expressions = json!({"cidr_block": {"references": ["aws_vpc.a.cidr_block"]}});
+    let configuration =
+        json!({"resources": [{"address": "aws_network_acl_rule.a", "expressions": expressions}]});
+    let report = check(&[rule], &configuration, &[], &[]);
+
+    assert_eq!(summary(&report), "UNKNOWN network-acl-filters");
+    assert!(report.failure().is_none());
 }
 
 #[test]
@@ -209,17 +222,23 @@ fn other_input_is_an_error_that_names_the_next_step() {
 }
 
 #[test]
-fn a_task_needs_one_host_with_its_architecture_and_size() {
+fn a_task_needs_one_host_with_its_architecture_size_and_limits() {
     let host = |architecture: &str, memory: i32| {
         let resources = json!([{"name": "CPU", "integerValue": 2048}, {"name": "MEMORY", "integerValue": memory}]);
-        from_value(json!({"attributes": [{"name": "ecs.cpu-architecture", "value": architecture}], "registeredResources": resources})).unwrap()
+        from_value(json!({"attributes": [{"name": "ecs.cpu-architecture", "value": architecture}, {"name": "roadstead.open-files", "value": "20000"}], "registeredResources": resources})).unwrap()
     };
     let hosts = [host("x86_64", 8000), host("arm64", 1000)];
     let obstacle = |definition: Value, hosts| {
         tasks::obstacle(&from_value(definition).unwrap(), hosts).map(|(argument, _)| argument)
     };
     let arm = json!({"cpuArchitecture": "ARM64"});
+    let with_files = |limit: i32| json!({"containerDefinitions": [{"ulimits": [{"name": "nofile", "hardLimit": limit}]}]});
 
+    assert_eq!(obstacle(with_files(20_000), &hosts), None);
+    assert_eq!(
+        obstacle(with_files(20_001), &hosts),
+        Some("container_definitions")
+    );
     assert_eq!(obstacle(json!({"memory": "2048"}), &hosts), None);
     assert_eq!(
         obstacle(json!({"memory": "2048", "runtimePlatform": arm}), &hosts),
