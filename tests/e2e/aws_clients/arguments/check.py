@@ -173,9 +173,11 @@ def expect_no_changes(step, *flags):
 
 def expect_no_announced_stop():
     """`ctl plan terraform` must not warn of anything that the apply gets past. This control plane has no hosts."""
-    terraform("plan", "-refresh=false", "-parallelism=100", "-out=plan.bin")
+    result = terraform("plan", "-no-color", "-refresh=false", "-parallelism=100", "-out=plan.bin")
+    assert result.returncode == 0, result.stderr
     plan = terraform("show", "-json", "plan.bin").stdout
     report = subprocess.run(["ctl", "plan", "terraform", "-", "-o", "json"], input=plan, capture_output=True, text=True, check=False)
+    assert report.stdout, report.stderr
     for finding in json.loads(report.stdout)["findings"]:
         if finding["outcome"] not in ["NO_EFFECT", "NO_HOST", "UNKNOWN"]:
             fail("check", json.dumps(finding))

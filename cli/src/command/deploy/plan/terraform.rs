@@ -62,11 +62,21 @@ pub(super) async fn run(args: &Args, connection: &Connection) -> Result<(), Erro
 
 /// Returns the hosts on which the selected cluster runs its tasks.
 async fn hosts(connection: &Connection) -> Result<Vec<ContainerInstance>, Error> {
+    let is_default = connection.cluster.is_none();
     let connection = connection.to_cluster(
         instance::pool(connection)
             .await
             .or(connection.cluster.clone()),
     );
-    let arns = instance::arns(&connection, None).await?;
-    instance::describe_all(&connection, &arns).await
+
+    match instance::arns(&connection, None).await {
+        Ok(arns) => instance::describe_all(&connection, &arns).await,
+        // The first host creates the default cluster.
+        Err(Error::Rejected { exception, .. })
+            if is_default && exception == "ClusterNotFoundException" =>
+        {
+            Ok(Vec::new())
+        }
+        Err(error) => Err(error),
+    }
 }
