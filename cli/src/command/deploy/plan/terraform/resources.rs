@@ -82,7 +82,8 @@ rules! {
         "acm_certificate": "certificate_authority_arn validation_option options.export=DISABLED",
         "appautoscaling_*": "service_namespace=ecs predictive_scaling_policy_configuration *.metrics",
         "autoscaling_group": "load_balancers",
-        "cloudwatch_event_*": "event_bus_name=default *_target run_command_targets",
+        "cloudwatch_event_*": "event_bus_name=default appsync_target batch_target http_target kinesis_target redshift_target \
+            run_command_targets sagemaker_pipeline_target sqs_target",
         "cloudwatch_log_metric_filter": "apply_on_transformed_logs",
         "cloudwatch_metric_alarm": "evaluation_criteria evaluation_interval metric_query.account_id threshold_metric_id",
         "codedeploy_app": "compute_platform=ECS",

@@ -98,6 +98,10 @@ fn a_harmless_value_meets_no_difference() {
             &json!({"load_balancer_type": "application", "subnet_mapping": [], "tags": {"a_logs.enabled": "yes"}}),
         ),
         change(
+            "aws_cloudwatch_event_target.a",
+            &json!({"ecs_target": [{"task_count": 1}]}),
+        ),
+        change(
             "aws_ecs_service.a",
             &json!({"deployment_controller": [{"type": "ECS"}]}),
         ),
