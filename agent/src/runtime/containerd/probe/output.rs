@@ -78,8 +78,10 @@ pub(in super::super) fn forget(directory: &Path) {
         let mut options = fs::OpenOptions::new();
         let options = options.read(true).custom_flags(OFlag::O_NONBLOCK.bits());
         // Errors are harmless, because pipe names are never reused.
-        let _ = options.open(pipe.path());
+        let reader = options.open(pipe.path());
         let _ = fs::remove_file(pipe.path());
+        // If it closed before the removal, a shim that opens the pipe in between would wait for ever.
+        drop(reader);
     }
 }
 
