@@ -264,6 +264,11 @@ async fn serve<R: Runtime>(
         .map(|host| (Arc::clone(&host.network), Arc::clone(&host.registry)))
         .unzip();
     let mut register = machine::register(config, &identity.container_instance_id);
+    register
+        .attributes
+        .extend(crate::runtime::containerd::launch::open_files::attribute(
+            config,
+        ));
     if registry.is_some() {
         register
             .attributes

@@ -5,8 +5,7 @@ use std::num::NonZero;
 
 use roadstead_client::proto::agent::Register;
 
-use crate::config::{Config, Containerd};
-use crate::runtime::containerd::launch::open_files;
+use crate::config::Config;
 use crate::task::LOG_DRIVERS;
 
 const UNITS_PER_CORE: u32 = 1024;
@@ -38,10 +37,6 @@ pub(crate) fn register(config: &Config, container_instance_id: &str) -> Register
             bytes.div_ceil(1 << 30).to_string(),
         )
     }));
-    // The limit of a separate containerd is unknown.
-    let files = open_files::maximum().filter(|_| matches!(config.containerd, Containerd::Own));
-    attributes.extend(files.map(|limit| ("roadstead.open-files".to_owned(), limit.to_string())));
-
     let host_name = nix::unistd::gethostname().unwrap_or_default();
     Register {
         volume_copies: Vec::new(),

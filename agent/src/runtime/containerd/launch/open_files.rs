@@ -8,6 +8,7 @@ use roadstead_client::proto::ecs::ContainerDefinition;
 
 use super::super::capability;
 use super::super::client::ContainerdError;
+use crate::config::{Config, Containerd};
 use crate::runtime::Cause;
 
 /// Fargate's default for `nofile`.
@@ -42,7 +43,13 @@ pub(super) fn explain(definition: &ContainerDefinition, error: ContainerdError) 
     }
 }
 
-pub(crate) fn maximum() -> Option<u64> {
+/// Returns the host's attribute for its maximum. That of a separate containerd is unknown.
+pub(crate) fn attribute(config: &Config) -> Option<(String, String)> {
+    let limit = maximum().filter(|_| matches!(config.containerd, Containerd::Own))?;
+    Some(("roadstead.open-files".to_owned(), limit.to_string()))
+}
+
+fn maximum() -> Option<u64> {
     if !capability::of_machine().contains(&Capability::SysResource) {
         return own_limit();
     }
