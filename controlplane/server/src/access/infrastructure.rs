@@ -17,7 +17,7 @@ const ECS: &str = "ecs.amazonaws.com";
 /// The services whose resources the role manages.
 const OF_THE_ROLE: [&str; 3] = ["elasticloadbalancing", "acm", "application-autoscaling"];
 
-/// Whose permission an action needs.
+/// The principal that must be allowed to perform an action.
 pub(super) enum Performer {
     /// The permission for the Express operation implies it.
     Ecs,
@@ -26,7 +26,7 @@ pub(super) enum Performer {
     Caller,
 }
 
-/// Everything that decides what a task can reach, such as its roles and secrets, stays with the caller.
+/// Actions that give a task access, such as passing its roles and secrets, always need the caller's permission.
 pub(super) fn performer(
     state: &ClusterState,
     role: &InfrastructureRole,
@@ -49,7 +49,7 @@ pub(super) fn performer(
     }
 }
 
-/// Lets the caller hand a role to ECS for one service. The error says why the role cannot be used.
+/// Checks `iam:PassRole` and the role's trust policy for one service. The error gives the reason for a rejection.
 pub(crate) fn pass(
     state: &ClusterState,
     caller: Actor<'_>,
