@@ -10,6 +10,7 @@ mod instance;
 mod jobs;
 mod limits;
 mod service;
+mod stack;
 mod task;
 pub mod unreadable;
 mod volume;
@@ -67,6 +68,7 @@ pub enum Kind {
     Schedule,
     Backup,
     Volume,
+    Stack,
     /// A control plane component, such as the registry.
     ControlPlane,
 }
@@ -85,6 +87,7 @@ impl Kind {
             Self::Schedule => "schedule",
             Self::Backup => "backup",
             Self::Volume => "volume",
+            Self::Stack => "stack",
             Self::ControlPlane => "control plane",
         }
     }
@@ -266,6 +269,7 @@ fn dormant_row(state: &ClusterState, service: &Service, now: Timestamp) -> Optio
 fn live_rows(state: &ClusterState, observed: &HealthObservations, now: Timestamp) -> Vec<Row> {
     let mut rows = control_plane::rows(state, observed);
     rows.extend(jobs::rows(state));
+    rows.extend(stack::rows(state, now));
     rows.extend(observed.unreadable.iter().map(unreadable::row));
     rows.extend(
         observed

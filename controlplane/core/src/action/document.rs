@@ -1,6 +1,8 @@
 //! Describes the change of a document by the resource that it stores.
 
 use crate::ClusterState;
+use crate::state::document::find;
+use crate::state::document::stack::Stack;
 use crate::state::document::{DocumentId, DocumentKind};
 
 /// The kinds whose variant name does not split into the usual term.
@@ -28,6 +30,14 @@ pub(super) fn changed(
     after: &ClusterState,
     id: &DocumentId,
 ) -> Option<String> {
+    if id.kind == DocumentKind::Stack {
+        return stack_status(before, after, &id.name);
+    }
+    // A stack's own events report these.
+    if id.kind.belongs_to_stacks() && id.kind != DocumentKind::StackBinding {
+        return None;
+    }
+
     let verb = match (
         before.documents.contains_key(id),
         after.documents.contains_key(id),
@@ -46,6 +56,13 @@ pub(super) fn changed(
         |(_, term)| (*term).to_owned(),
     );
     Some(format!("{term} {verb}: {}.", id.name))
+}
+
+/// A stack changes with every step, so only a new status is reported.
+fn stack_status(before: &ClusterState, after: &ClusterState, name: &str) -> Option<String> {
+    let [old, new] = [before, after].map(|state| find::<Stack>(state, name).ok().flatten());
+    let new = new.filter(|new| old.is_none_or(|old| old.status != new.status))?;
+    Some(format!("Stack {} is {}.", new.name, new.status.name()))
 }
 
 #[cfg(test)]

@@ -8,6 +8,8 @@ use crate::state::service::scaling::service_of;
 use crate::{Event, Exception, Rejection};
 
 const MAX_DOCUMENT_BYTES: usize = 64 * 1024;
+/// Holds a compressed template of 1 MiB.
+const MAX_STACK_DOCUMENT_BYTES: usize = 1 << 20;
 
 impl ClusterState {
     /// Clears history, so that an alarm or scalable target recreated with the same name starts fresh.
@@ -46,8 +48,8 @@ impl ClusterState {
         if now.is_none() && id.kind == DocumentKind::Project {
             self.enforce_project_limit(&after)?;
         }
-        let limit = self.max_documents(id.kind);
-        if now.is_none()
+        if let Some(limit) = self.max_documents(id.kind)
+            && now.is_none()
             && self.documents.len() >= limit
             && self.documents_of(id.kind).count() >= limit
         {
@@ -59,11 +61,16 @@ impl ClusterState {
                 ),
             ));
         }
-        if after.len() > MAX_DOCUMENT_BYTES {
+        let max_bytes = if id.kind.belongs_to_stacks() {
+            MAX_STACK_DOCUMENT_BYTES
+        } else {
+            MAX_DOCUMENT_BYTES
+        };
+        if after.len() > max_bytes {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
                 format!(
-                    "Cannot store {:?} {}: it has {} bytes, and the limit is {MAX_DOCUMENT_BYTES} bytes.",
+                    "Cannot store {:?} {}: it has {} bytes, and the limit is {max_bytes} bytes.",
                     id.kind,
                     id.name,
                     after.len()

@@ -140,6 +140,7 @@ fn document_feature(kind: DocumentKind, text: Option<&str>) -> Option<&'static s
             web_acl.is_some_and(|acl| acl.content.logging.is_some()),
             "logging configurations of web ACLs",
         ),
+        (kind.belongs_to_stacks(), "CloudFormation stacks"),
         (
             kind >= DocumentKind::PeeringConnection,
             "peering, prefix lists, DHCP options or subscription filters",

@@ -280,6 +280,8 @@ fn documents(state: &ClusterState, report: &mut Report) {
             name.split_once(':')
                 .map_or(prefix(name), |(owner, _)| owner)
         });
-        report.count(&name, state.max_documents(kind), count, &mut owners);
+        if let Some(max) = state.max_documents(kind) {
+            report.count(&name, max, count, &mut owners);
+        }
     }
 }

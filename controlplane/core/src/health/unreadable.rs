@@ -16,7 +16,7 @@ use crate::state::document::{
     capacity_provider, cloud_map, code_deploy, compute, console_session, drill, ec2_join,
     event_rule, file_system, host_group, host_patch, identity_provider, kms, login_provider, logs,
     managed_policy, monitoring, notification, project, repository, role_failure, scalable_target,
-    scaling_policy, scheduled_action, security_group, sns, user, vpc, waf, zone,
+    scaling_policy, scheduled_action, security_group, sns, stack, user, vpc, waf, zone,
 };
 
 const UNAVAILABLE: &str = "Requests for it fail, and lists omit it.";
@@ -24,6 +24,7 @@ const SCALING: &str = "It does not scale its service.";
 const HOSTS: &str = "Its capacity provider neither adds nor removes hosts.";
 const LOGIN: &str = "Logins through this provider fail.";
 const CERTIFICATES: &str = "The certificates that depend on it are not issued or renewed.";
+const STACK: &str = "Its stack cannot be updated or deleted.";
 const MESSAGES: &str = "Its messages are not delivered.";
 
 /// The matches fail to compile when a kind is added without a line in the table.
@@ -111,6 +112,14 @@ kinds! {
     PrefixList: vpc::PrefixList => "The security group rules that name it allow no traffic.",
     DhcpOptions: vpc::DhcpOptions => UNAVAILABLE,
     SubscriptionFilter: logs::SubscriptionFilter => UNAVAILABLE,
+    Stack: stack::Stack => STACK,
+    StackDefinition: stack::StoredDefinition => STACK,
+    StackResource: stack::StackResource => STACK,
+    StackEvent: stack::StackEvent => UNAVAILABLE,
+    ChangeSet: stack::ChangeSet => UNAVAILABLE,
+    StackBinding: stack::Binding => UNAVAILABLE,
+    StagingBucket: stack::StagingBucket => UNAVAILABLE,
+    StagedFile: stack::StagedFile => UNAVAILABLE,
 }
 
 fn parses<T: Document>(text: &str) -> bool {

@@ -61,6 +61,7 @@ fn alert(row: &Row) -> Alert {
             Some(Topic::Dispute) => (format!("Volume {name}{place} has changed since the restored backup"), format!("Run `ctl volume copies{flag}`, and choose a copy with `ctl volume use`.")),
             None => (format!("Volume {name}{place} is {health}"), format!("Run `ctl volume snapshots {name}{flag}`.")),
         },
+        Kind::Stack => (format!("Stack {name} is {}", row.detail), format!("Run `aws cloudformation describe-stack-events --stack-name {name}`.")),
         Kind::Alarm => (format!("Alarm {name} is firing"), "Run `ctl alarm list`.".to_owned()),
         Kind::Certificate => (format!("The certificate for {name} needs attention ({})", row.detail), "Run `ctl certificate list`.".to_owned()),
         Kind::Instance if row.health == Health::Down => (format!("Host {name} is down"), format!("Check its power, network and agent. If it is lost, run `ctl instance deregister --force {:.8}{flag}`.", row.id)),

@@ -35,6 +35,7 @@ pub mod scaling_policy;
 pub mod scheduled_action;
 pub mod security_group;
 pub mod sns;
+pub mod stack;
 pub mod user;
 pub mod vpc;
 pub mod waf;

@@ -90,11 +90,14 @@ impl ClusterState {
         self.documents.len() >= count && self.documents_of(kind).take(count).count() == count
     }
 
-    pub(crate) fn max_documents(&self, kind: DocumentKind) -> usize {
+    pub(crate) fn max_documents(&self, kind: DocumentKind) -> Option<usize> {
         if kind == DocumentKind::LogStream && self.settings.has_higher_limits {
-            MAX_LOG_STREAMS
+            Some(MAX_LOG_STREAMS)
+        } else if [DocumentKind::StackResource, DocumentKind::StackEvent].contains(&kind) {
+            // Each stack has its own limits, and a shared one could stop a rollback.
+            None
         } else {
-            MAX_DOCUMENTS_PER_KIND
+            Some(MAX_DOCUMENTS_PER_KIND)
         }
     }
 

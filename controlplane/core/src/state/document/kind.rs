@@ -78,6 +78,20 @@ pub enum DocumentKind {
     PrefixList,
     DhcpOptions,
     SubscriptionFilter,
+    Stack,
+    StackDefinition,
+    StackResource,
+    StackEvent,
+    ChangeSet,
+    StackBinding,
+    StagingBucket,
+    StagedFile,
+}
+
+impl DocumentKind {
+    pub(crate) fn belongs_to_stacks(self) -> bool {
+        (Self::Stack..=Self::StagedFile).contains(&self)
+    }
 }
 
 /// Identifies a document by kind and name.
