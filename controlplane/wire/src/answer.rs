@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::fault::Fault;
 use crate::protocol::{Protocol, Service};
-use crate::{cbor, xml};
+use crate::{cbor, s3, xml};
 
 /// A response before serialization.
 #[derive(Debug)]
@@ -19,8 +19,12 @@ pub struct WireResponse<'a> {
     pub request_id: &'a str,
 }
 
-/// The only error code that keeps its `Exception` suffix in the Query protocol.
-const EXPIRED_TOKEN_CODE: &str = "ExpiredTokenException";
+/// The error codes that keep their `Exception` suffix in the Query protocol.
+const LONG_CODES: [&str; 3] = [
+    "ExpiredTokenException",
+    "AlreadyExistsException",
+    "InsufficientCapabilitiesException",
+];
 /// Carries the legacy error code for services that migrated from the Query protocol.
 const QUERY_ERROR: HeaderName = HeaderName::from_static("x-amzn-query-error");
 
@@ -36,6 +40,10 @@ impl WireResponse<'_> {
             Protocol::Json => ("application/x-amz-json-1.1", self.json().into_bytes()),
             Protocol::Query | Protocol::RestXml => ("text/xml", self.xml().into_bytes()),
             Protocol::Ec2 => ("text/xml;charset=UTF-8", self.ec2().into_bytes()),
+            Protocol::S3 => (
+                "application/xml",
+                s3::write(self.outcome.as_deref().map(read)).into_bytes(),
+            ),
             Protocol::Cbor => ("application/cbor", self.cbor()),
         };
         let mut response = Response::new(body);
@@ -124,7 +132,7 @@ impl WireResponse<'_> {
             }
             (Err(fault), _) => {
                 let short = fault.code.strip_suffix("Exception");
-                let short = short.filter(|_| fault.code != EXPIRED_TOKEN_CODE);
+                let short = short.filter(|_| !LONG_CODES.contains(&fault.code.as_str()));
                 let code = short.unwrap_or(&fault.code);
                 let side = if fault.status.is_server_error() {
                     "Receiver"

@@ -1,6 +1,6 @@
 //! Rejects a request for a REST service that stays with AWS, such as S3 or Lambda, in a form that its clients can read.
 //!
-//! This needs no authentication, because it reveals nothing. It could not have any either: S3 signs requests in its own way.
+//! This needs no authentication, because the client usually has credentials for AWS.
 
 use http::header::CONTENT_TYPE;
 use http::request::Parts;
@@ -9,17 +9,28 @@ use serde_json::json;
 
 use crate::protocol::{self, Protocol};
 use crate::unsupported::message;
-use crate::{signature, xml};
+use crate::{s3, signature, xml};
 
 const CODE: &str = "UnsupportedOperation";
 
 /// Returns `None` for a service that Roadstead implements, and for one that shares a protocol with those.
+///
+/// `is_staging` decides whether a call of S3 is about a staged template.
 #[must_use]
-pub fn rejection(request: &Parts) -> Option<Response<Vec<u8>>> {
-    let service = signature::scope(request).filter(|service| !protocol::is_served(service))?;
-    if protocol::of(request) != Protocol::Query || (request.uri.path() == "/" && service != "s3") {
+pub fn rejection(
+    request: &Parts,
+    is_staging: &dyn Fn(&s3::Target) -> bool,
+) -> Option<Response<Vec<u8>>> {
+    let service = signature::scope(request)?;
+    let is_foreign = match protocol::of(request) {
+        Protocol::S3 => !s3::target(request).is_some_and(|target| is_staging(&target)),
+        Protocol::Query => !protocol::is_served(&service) && request.uri.path() != "/",
+        Protocol::Json | Protocol::Ec2 | Protocol::Cbor | Protocol::RestXml => false,
+    };
+    if !is_foreign {
         return None;
     }
+
     let message = message(&format!("{service:.64}"));
     let error = json!({"Code": CODE, "Message": message});
     let mut body = String::new();

@@ -45,7 +45,7 @@ fn assert_is_well_formed(protocol: Protocol, fault: Fault) {
     match protocol {
         Protocol::Json => drop(serde_json::from_slice::<serde_json::Value>(&body).unwrap()),
         Protocol::Cbor => drop(cbor::parse(&body).unwrap()),
-        Protocol::Query | Protocol::Ec2 | Protocol::RestXml => {
+        Protocol::Query | Protocol::Ec2 | Protocol::RestXml | Protocol::S3 => {
             let mut reader = quick_xml::Reader::from_str(std::str::from_utf8(&body).unwrap());
             while reader.read_event().unwrap() != quick_xml::events::Event::Eof {}
         }
@@ -77,7 +77,7 @@ fn fuzz_aws_requests() {
         let Some((head, body)) = split_request(input) else {
             return;
         };
-        drop(foreign::rejection(&head));
+        drop(foreign::rejection(&head, &|_| true));
         if let Ok(signature) = Signature::read(&head, body) {
             assert!(!signature.matches("secret"));
             drop(signature.out_of_time(SystemTime::UNIX_EPOCH));

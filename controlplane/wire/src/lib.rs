@@ -6,7 +6,7 @@
 //! answer  foreign               encodes responses; rejects calls to services that stay with AWS
 //! protocol                      finds a request's service, operation and encoding
 //! rest_json                     the routes of EFS and EventBridge Scheduler
-//! route53  request              Route 53's REST requests; decodes fields into a message
+//! route53  s3  request          the REST requests of Route 53 and S3; decodes fields into a message
 //! signature  description        Signature Version 4; the fields of our messages
 //! defaults                      the values with which an unsupported field is accepted
 //! form  cbor  yaml              decode their formats into the values of `json`
@@ -31,6 +31,7 @@ pub mod protocol;
 pub mod request;
 mod rest_json;
 mod route53;
+pub mod s3;
 pub mod shape;
 pub mod signature;
 mod unsupported;

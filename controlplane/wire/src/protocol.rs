@@ -5,7 +5,7 @@ use http::request::Parts;
 use crate::json::{self, Value};
 use crate::rest_json::{self, efs, scheduler};
 use crate::signature::scope;
-use crate::{Fault, cbor, form, route53, unsupported};
+use crate::{Fault, cbor, form, route53, s3, unsupported};
 
 /// The encoding of a service's requests and responses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,6 +20,8 @@ pub enum Protocol {
     Cbor,
     /// XML, with the operation in the method and path.
     RestXml,
+    /// S3's variant of `RestXml`.
+    S3,
 }
 
 /// A supported AWS service.
@@ -47,11 +49,16 @@ pub enum Service {
     Events,
     Scheduler,
     Efs,
+    CloudFormation,
+    /// Only the calls that stage a template.
+    S3,
 }
 
 /// The marker that identifies each service's requests: the operation's prefix in `X-Amz-Target` or the path, or a
 /// form's API version.
-const SERVICES: [(Service, Protocol, &str); 27] = [
+const SERVICES: [(Service, Protocol, &str); 29] = [
+    (Service::CloudFormation, Protocol::Query, "2010-05-15"),
+    (Service::S3, Protocol::S3, s3::SCOPE),
     (Service::Efs, Protocol::Json, efs::SCOPE),
     (Service::Sns, Protocol::Query, "2010-03-31"),
     (Service::Events, Protocol::Json, "AWSEvents"),
@@ -145,6 +152,8 @@ impl Service {
             Self::Events => "events",
             Self::Scheduler => scheduler::SCOPE,
             Self::AutoScaling => "autoscaling",
+            Self::CloudFormation => "cloudformation",
+            Self::S3 => s3::SCOPE,
         }
     }
 
@@ -165,10 +174,12 @@ impl Service {
             | Self::Efs
             | Self::Events
             | Self::Scheduler
+            | Self::S3
             | Self::ApplicationAutoScaling => "",
             Self::Ec2 => "http://ec2.amazonaws.com/doc/2016-11-15/",
             Self::CloudWatch => "http://monitoring.amazonaws.com/doc/2010-08-01/",
             Self::AutoScaling => "http://autoscaling.amazonaws.com/doc/2011-01-01/",
+            Self::CloudFormation => "http://cloudformation.amazonaws.com/doc/2010-05-15/",
             Self::Sns => "http://sns.amazonaws.com/doc/2010-03-31/",
             Self::Iam => "https://iam.amazonaws.com/doc/2010-05-08/",
             Self::Sts => "https://sts.amazonaws.com/doc/2011-06-15/",
@@ -186,6 +197,9 @@ pub fn of(request: &Parts) -> Protocol {
         let value = request.headers.get(name);
         value.and_then(|value| value.to_str().ok())
     };
+    if scope(request).is_some_and(|service| service == s3::SCOPE) {
+        return Protocol::S3;
+    }
     if header("smithy-protocol").is_some_and(|name| name == "rpc-v2-cbor") {
         return Protocol::Cbor;
     }
@@ -218,6 +232,11 @@ pub fn read(request: &Parts, body: &[u8]) -> Result<Call, Fault> {
             let (operation, input) =
                 route53::read(request, text()?).map_err(|what| malformed(protocol, &what))?;
             (route53::VERSION.to_owned(), operation, input)
+        }
+        (Protocol::S3, _) => {
+            let (operation, input) =
+                s3::read(request, body).map_err(|what| malformed(protocol, what))?;
+            (s3::SCOPE.to_owned(), operation.to_owned(), input)
         }
         (Protocol::Cbor, _) => {
             let parts: Vec<&str> = request.uri.path().split('/').collect();
@@ -296,7 +315,7 @@ pub fn unknown(protocol: Protocol, service: &str, operation: &str) -> Fault {
 fn unserved(protocol: Protocol, text: String) -> Fault {
     let code = match protocol {
         Protocol::Json | Protocol::Cbor => "UnknownOperationException",
-        Protocol::Query | Protocol::Ec2 | Protocol::RestXml => "InvalidAction",
+        Protocol::Query | Protocol::Ec2 | Protocol::RestXml | Protocol::S3 => "InvalidAction",
     };
     Fault::new(code, text)
 }
@@ -310,6 +329,7 @@ fn malformed(protocol: Protocol, what: &str) -> Fault {
         Protocol::Json | Protocol::Cbor => "SerializationException",
         Protocol::Query | Protocol::Ec2 => "MalformedQueryString",
         Protocol::RestXml => "InvalidInput",
+        Protocol::S3 => "InvalidRequest",
     };
     Fault::new(code, format!("The request cannot be read: {what}."))
 }

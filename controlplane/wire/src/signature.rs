@@ -13,6 +13,7 @@ use crate::encoding::{decoded, encoded};
 pub use sign::{Credentials, sign};
 
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
+const UNSIGNED_BODIES: [&str; 2] = ["UNSIGNED-PAYLOAD", "STREAMING-UNSIGNED-PAYLOAD-TRAILER"];
 /// Maximum clock skew between client and server.
 const WINDOW: Duration = Duration::from_secs(5 * 60);
 /// Maximum lifetime of a presigned URL.
@@ -78,7 +79,7 @@ impl Signature {
         if !written.time.starts_with(day) || day.len() != 8 {
             return Err(SignatureError::Incomplete("the date of Credential"));
         }
-        let canonical_request = canonical_request(request, &written.signed_headers, body)?;
+        let canonical_request = canonical_request(request, service, &written.signed_headers, body)?;
         Ok(Self {
             access_key: access_key.to_owned(),
             region: region.to_owned(),
@@ -190,6 +191,7 @@ fn in_query(query: &str) -> Result<RawSignature, SignatureError> {
 
 fn canonical_request(
     request: &Parts,
+    service: &str,
     signed_headers: &str,
     body: &[u8],
 ) -> Result<String, SignatureError> {
@@ -222,13 +224,24 @@ fn canonical_request(
     if !names.contains(&"host") {
         return Err(SignatureError::Incomplete("host in SignedHeaders"));
     }
-    let hash = digest::digest(&digest::SHA256, body);
+
+    let mut path = canonical_path(request.uri.path());
+    let mut hash = hex::encode(digest::digest(&digest::SHA256, body).as_ref());
+    // S3's clients sign the path as it is, and may leave the body to TLS.
+    if service == "s3" {
+        request.uri.path().clone_into(&mut path);
+        let declared = request.headers.get("x-amz-content-sha256");
+        if let Some(marker) = UNSIGNED_BODIES
+            .iter()
+            .find(|marker| declared.is_some_and(|value| value == **marker))
+        {
+            hash = (*marker).to_owned();
+        }
+    }
     Ok(format!(
-        "{}\n{}\n{}\n{headers}\n{signed_headers}\n{}",
+        "{}\n{path}\n{}\n{headers}\n{signed_headers}\n{hash}",
         request.method,
-        canonical_path(request.uri.path()),
         canonical_query(request.uri.query().unwrap_or_default()),
-        hex::encode(hash.as_ref())
     ))
 }
 

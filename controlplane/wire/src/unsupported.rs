@@ -121,12 +121,6 @@ pub(crate) fn why(message: &str, member: &str) -> Option<&'static str> {
 
 pub(crate) fn message(service: &str) -> String {
     let variable = match service {
-        // AWS would create the stack's services in ECS.
-        "cloudformation" => {
-            return "Roadstead does not serve cloudformation. To move a stack's ECS services here, run \
-                    `ctl import ecs CLUSTER`. See docs/guides/import.md."
-                .to_owned();
-        }
         "states" => "SFN".to_owned(),
         other => other.to_ascii_uppercase().replace(['-', ' '], "_"),
     };

@@ -19,11 +19,19 @@ pub(crate) enum Lists {
     Items,
     /// In Route 53, a list `Tags` has elements `Tag`.
     Singular,
+    /// In S3, a list has no element of its own.
+    Repeated,
 }
 
 /// Writes an element, unless the value is null.
 pub(crate) fn element(name: &str, value: &Value, lists: Lists, out: &mut String) {
     if value.is_null() {
+        return;
+    }
+    if let (Lists::Repeated, Value::Array(values)) = (lists, value) {
+        for value in values {
+            element(name, value, lists, out);
+        }
         return;
     }
     *out += &format!("<{name}>");
@@ -38,7 +46,7 @@ pub(crate) fn element(name: &str, value: &Value, lists: Lists, out: &mut String)
         Value::Array(values) => {
             let has_times = is_time(name);
             let name = match lists {
-                Lists::Members => "member",
+                Lists::Members | Lists::Repeated => "member",
                 // The security groups of a launch template's network interface.
                 Lists::Items if name == "groupSet" && values.iter().all(Value::is_string) => {
                     "groupId"

@@ -25,11 +25,39 @@ pub fn parse(text: &str) -> Result<Value, String> {
     Ok(documents.pop().unwrap_or(Value::Null))
 }
 
+/// Like [`parse`], and expands CloudFormation's short tags: `!Ref x` becomes `{"Ref": "x"}`.
+///
+/// # Errors
+/// Reports an error with its line and column.
+pub fn parse_template(text: &str) -> Result<Value, String> {
+    let mut documents = parse_documents(text, Dialect::Template)?;
+    Ok(documents.pop().unwrap_or(Value::Null))
+}
+
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum Dialect {
     #[default]
     Standard,
     Compose,
+    Template,
+}
+
+/// The functions that have a short tag.
+const FUNCTIONS: &str = "Ref Condition Fn::And Fn::Base64 Fn::Cidr Fn::Equals Fn::FindInMap Fn::GetAtt Fn::GetAZs Fn::If \
+    Fn::ImportValue Fn::Join Fn::Not Fn::Or Fn::Select Fn::Split Fn::Sub Fn::Transform Fn::Contains Fn::EachMemberEquals \
+    Fn::EachMemberIn";
+
+impl Dialect {
+    /// Returns the key of the mapping in which a value with this tag is wrapped.
+    fn tag_key(self, tag: &Tag) -> Option<&'static str> {
+        match self {
+            Self::Standard => None,
+            Self::Compose => compose::tag_key(tag),
+            Self::Template => FUNCTIONS
+                .split(' ')
+                .find(|name| tag.handle == "!" && name.trim_start_matches("Fn::") == tag.suffix),
+        }
+    }
 }
 
 fn parse_documents(text: &str, dialect: Dialect) -> Result<Vec<Value>, String> {
@@ -60,7 +88,7 @@ enum Open {
 struct Builder {
     dialect: Dialect,
     documents: Vec<Value>,
-    /// The outermost first, each with its anchor and its Compose tag.
+    /// The outermost first, each with its anchor and its tag.
     open: Vec<(usize, Option<&'static str>, Open)>,
     anchors: BTreeMap<usize, Value>,
     repeated: usize,
@@ -78,6 +106,12 @@ impl Builder {
                 let value = match self.dialect {
                     Dialect::Standard => scalar(&text, style, tag.as_deref())?,
                     Dialect::Compose => compose::scalar(&text, style, tag.as_deref())?,
+                    Dialect::Template => {
+                        match tag.as_deref().and_then(|tag| self.dialect.tag_key(tag)) {
+                            None => scalar(&text, style, tag.as_deref())?,
+                            key => compose::wrap(key, Value::Text(text.into_owned())),
+                        }
+                    }
                 };
                 self.add(anchor, value)
             }
@@ -110,9 +144,7 @@ impl Builder {
     }
 
     fn begin(&mut self, anchor: usize, tag: Option<&Tag>, open: Open) -> Result<(), String> {
-        let key = tag
-            .and_then(compose::tag_key)
-            .filter(|_| self.dialect == Dialect::Compose);
+        let key = tag.and_then(|tag| self.dialect.tag_key(tag));
         if let Some(tag) = tag
             && key.is_none()
             && !tag.is_yaml_core_schema()
@@ -135,7 +167,7 @@ impl Builder {
             self.anchors.insert(anchor, value.clone());
         }
         match self.open.last_mut() {
-            None if self.dialect == Dialect::Standard && !self.documents.is_empty() => {
+            None if self.dialect != Dialect::Compose && !self.documents.is_empty() => {
                 return Err(
                     "a second document ends here; put each YAML document in its own file"
                         .to_owned(),

@@ -29,6 +29,7 @@ const CLEARED: &[(&str, &str)] = &[
     ("ExpressContainer", "command"),
     ("ExpressContainer", "environment"),
     ("ExpressContainer", "secrets"),
+    ("StackRequest", "Tags"),
     ("KeyValuePair", "value"),
     ("UpdateRoleRequest", "Description"),
     ("UpdateSecretRequest", "Description"),
