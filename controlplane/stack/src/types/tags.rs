@@ -1,0 +1,120 @@
+//! The ways in which AWS's services tag a resource.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use crate::change::{Change, Progress};
+use crate::value::{at, fields, items, text};
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Tags {
+    pub(super) property: &'static str,
+    /// The request fields that name the resource.
+    pub(super) resource: &'static str,
+    /// An action, and its field for the tags.
+    pub(super) add: (&'static str, &'static str),
+    pub(super) remove: (&'static str, &'static str),
+    pub(super) form: Form,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Form {
+    Pairs,
+    Map,
+    /// A removal takes pairs too.
+    Keyed,
+    Kms,
+}
+
+/// Returns the most common style.
+pub(super) const fn style(add: &'static str, remove: &'static str, resource: &'static str) -> Tags {
+    Tags {
+        property: "Tags",
+        resource,
+        add: (add, "Tags"),
+        remove: (remove, "TagKeys"),
+        form: Form::Pairs,
+    }
+}
+
+pub(super) const EC2: Tags = Tags {
+    add: ("ec2:CreateTags", "Tag"),
+    remove: ("ec2:DeleteTags", "Tag"),
+    form: Form::Keyed,
+    ..style("", "", "ResourceId[]=$")
+};
+
+/// Reads a list of pairs, or a map.
+pub(super) fn read(tags: &Value) -> BTreeMap<String, String> {
+    let value = |value| text(value).unwrap_or_default();
+    if tags.is_object() {
+        return fields(tags)
+            .map(|(key, tag)| (key.clone(), value(tag)))
+            .collect();
+    }
+    items(tags)
+        .iter()
+        .map(|tag| (value(at(tag, "Key")), value(at(tag, "Value"))))
+        .collect()
+}
+
+impl Tags {
+    /// For a type that sends its tags itself.
+    pub(super) const INLINE: Self = style("", "", "");
+
+    /// Adds the stack's tags to a resource's own, which win.
+    pub(crate) fn merge(self, properties: &mut Value, inherited: &BTreeMap<String, String>) {
+        let mut tags = inherited.clone();
+        tags.append(&mut read(&properties[self.property]));
+        if !tags.is_empty() {
+            properties[self.property] = tags
+                .iter()
+                .map(|(key, value)| json!({"Key": key, "Value": value}))
+                .collect();
+        }
+    }
+
+    pub(super) fn sync(self, change: &mut Change<'_>) -> Progress {
+        if self.resource.is_empty() {
+            return Ok(());
+        }
+        let (old, mut new) = (
+            read(&change.old[self.property]),
+            read(&change.new[self.property]),
+        );
+
+        let removed = old.keys().filter(|key| !new.contains_key(*key));
+        let removed = Vec::from_iter(removed.map(|key| {
+            if self.form == Form::Keyed {
+                json!({"Key": key})
+            } else {
+                json!(key)
+            }
+        }));
+        if !removed.is_empty() {
+            change.call_with(
+                self.remove.0,
+                self.resource,
+                json!({self.remove.1: removed}),
+            )?;
+        }
+
+        new.retain(|key, value| old.get(key) != Some(value));
+        if !new.is_empty() {
+            let added = match self.form {
+                Form::Map => json!(new),
+                Form::Kms => new
+                    .iter()
+                    .map(|(key, value)| json!({"TagKey": key, "TagValue": value}))
+                    .collect(),
+                Form::Pairs | Form::Keyed => new
+                    .iter()
+                    .map(|(key, value)| json!({"Key": key, "Value": value}))
+                    .collect(),
+            };
+            change.call_with(self.add.0, self.resource, json!({self.add.1: added}))?;
+        }
+        Ok(())
+    }
+}
