@@ -1,0 +1,313 @@
+//! Reads and writes the documents of a stack.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{Read as _, Write as _};
+use std::time::Duration;
+
+use flate2::Compression;
+use flate2::read::DeflateDecoder;
+use flate2::write::DeflateEncoder;
+use roadstead_core::state::document::stack::{
+    ChangeSet, Stack, StackEvent, StackResource, Status, StoredDefinition,
+};
+use roadstead_core::state::document::{Document, DocumentKind, readable};
+use roadstead_core::state::sealed::Sealed;
+use roadstead_core::{ClusterState, Command, Rejection};
+use roadstead_stack::definition::{Definition, Place};
+use roadstead_stack::graph::Graph;
+use roadstead_stack::lookup::{self, key};
+use roadstead_stack::resource::Resource;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::{invalid, validation};
+use crate::api::Api;
+use crate::error::ApiError;
+use crate::id;
+use crate::store::document::{find, removal, replacement};
+
+const SEALED_AS: &str = "stack";
+/// For each stack, from before its current operation.
+const MAX_OLD_EVENTS: usize = 500;
+/// For each stack.
+const MAX_EVENTS: usize = 5000;
+const MAX_DELETED_STACKS: usize = 100;
+
+pub(in crate::api::aws) async fn seal(
+    api: &Api,
+    value: &impl Serialize,
+) -> Result<Sealed, ApiError> {
+    let json = serde_json::to_vec(value).expect("the types of a stack serialize");
+    Box::pin(seal_bytes(api, json)).await
+}
+
+async fn seal_bytes(api: &Api, json: Vec<u8>) -> Result<Sealed, ApiError> {
+    let mut encoder = DeflateEncoder::new(Vec::new(), Compression::default());
+    let deflated = encoder.write_all(&json).and_then(|()| encoder.finish());
+    Ok(api
+        .services
+        .sealing
+        .seal(SEALED_AS, &deflated.expect("writing to memory succeeds"))
+        .await?)
+}
+
+pub(in crate::api::aws) async fn open<T: DeserializeOwned>(
+    api: &Api,
+    sealed: &Sealed,
+) -> Result<T, ApiError> {
+    let json = Box::pin(open_bytes(api, sealed)).await?;
+    serde_json::from_slice(&json).map_err(|_| unreadable())
+}
+
+async fn open_bytes(api: &Api, sealed: &Sealed) -> Result<Vec<u8>, ApiError> {
+    let (deflated, mut json) = (
+        api.services.sealing.open(SEALED_AS, sealed).await?,
+        Vec::new(),
+    );
+    DeflateDecoder::new(deflated.as_slice())
+        .read_to_end(&mut json)
+        .map_err(|_| unreadable())?;
+    Ok(json)
+}
+
+/// The parser's error is left out, because it could quote a secret.
+fn unreadable() -> ApiError {
+    Rejection::client("A record of the stack cannot be read. A newer version may have written it.")
+        .into()
+}
+
+pub(super) fn existing(state: &ClusterState, name: &str) -> Result<Stack, ApiError> {
+    lookup::stack(state, name)?
+        .ok_or_else(|| validation(format!("Stack with id {name:.300} does not exist")))
+}
+
+pub(super) fn place(state: &ClusterState, stack: &Stack) -> Place {
+    Place {
+        stack_name: stack.name.clone(),
+        stack_id: stack.id.clone(),
+        region: stack.region.clone(),
+        account: state.identity.account.clone(),
+    }
+}
+
+pub(super) async fn definition(
+    api: &Api,
+    stack: &Stack,
+    name: &str,
+) -> Result<Definition, ApiError> {
+    definition_in(api, &api.newest(), stack, name).await
+}
+
+pub(super) async fn definition_in(
+    api: &Api,
+    state: &ClusterState,
+    stack: &Stack,
+    name: &str,
+) -> Result<Definition, ApiError> {
+    let stored: StoredDefinition = find(state, &key(stack, name))?.ok_or_else(unreadable)?;
+    open(api, &stored.content).await
+}
+
+/// Returns `None` for a stack that is new or deleted.
+async fn current_definition(api: &Api, stack: &Stack) -> Result<Option<Definition>, ApiError> {
+    match &stack.definition {
+        Some(name) => Ok(Some(definition(api, stack, name).await?)),
+        None => Ok(None),
+    }
+}
+
+pub(super) async fn current_graph(api: &Api, stack: &Stack) -> Result<Option<Graph>, ApiError> {
+    let definition = current_definition(api, stack).await?;
+    definition
+        .map(|definition| Graph::new(definition, place(&api.newest(), stack)).map_err(invalid))
+        .transpose()
+}
+
+/// Returns the name of the stored definition.
+pub(super) async fn add_definition(
+    api: &Api,
+    stack: &Stack,
+    definition: &Definition,
+) -> Result<String, ApiError> {
+    let (name, content) = (id::hex32(), seal(api, definition).await?);
+    api.command(replacement(
+        &api.newest(),
+        &key(stack, &name),
+        &StoredDefinition { content },
+    )?)
+    .await?;
+    Ok(name)
+}
+
+pub(super) fn stored_resources(
+    state: &ClusterState,
+    stack: &Stack,
+) -> Result<Vec<StackResource>, ApiError> {
+    let documents = state.documents_in(DocumentKind::StackResource, &stack.uuid);
+    documents
+        .map(|(_, text)| serde_json::from_str(text).map_err(|_| unreadable()))
+        .collect()
+}
+
+pub(super) async fn resources(
+    api: &Api,
+    stack: &Stack,
+) -> Result<BTreeMap<String, Resource>, ApiError> {
+    let mut resources = BTreeMap::new();
+    for stored in stored_resources(&api.newest(), stack)? {
+        resources.insert(stored.event.logical_id, open(api, &stored.content).await?);
+    }
+    Ok(resources)
+}
+
+pub(super) async fn save_resource(
+    api: &Api,
+    stack: &Stack,
+    (logical_id, resource): &(String, Resource),
+    events: &[StackEvent],
+) -> Result<(), ApiError> {
+    let (state, name) = (api.newest(), key(stack, logical_id));
+    let earlier = find::<StackResource>(&state, &name)?.map(|stored| stored.event);
+
+    // The clean-up of a replaced resource does not change the status of its successor.
+    let is_about_current = |event: &&StackEvent| {
+        let is_deletion = matches!(
+            event.status,
+            Status::DeleteInProgress
+                | Status::DeleteComplete
+                | Status::DeleteFailed
+                | Status::DeleteSkipped
+        );
+        let is_deleting = resource
+            .current
+            .as_ref()
+            .is_none_or(|current| current.deletion.is_some() || current.undeletable.is_some());
+        event.logical_id == *logical_id
+            && event.physical_id != stack.id
+            && (!is_deletion || is_deleting)
+    };
+    let event = events.iter().rfind(is_about_current).cloned().or(earlier);
+
+    let command = match event.filter(|_| !resource.is_empty()) {
+        Some(event) => replacement(
+            &state,
+            &name,
+            &StackResource {
+                event,
+                content: seal(api, resource).await?,
+            },
+        )?,
+        None => removal::<StackResource>(&state, &name),
+    };
+    api.command(command).await
+}
+
+/// Stores a stack with new events, and removes what it no longer needs. `api` must be a transaction.
+pub(super) async fn save(
+    api: &Api,
+    stack: &mut Stack,
+    events: &[StackEvent],
+) -> Result<(), ApiError> {
+    let state = api.newest();
+    let is_new_operation = find::<Stack>(&state, &stack.name)?
+        .is_none_or(|stored| stored.operation.id != stack.operation.id);
+    let mut commands = Vec::new();
+
+    // A long wait can report new causes for hours.
+    if is_new_operation || stack.revision.is_multiple_of(100) {
+        let names = names_in(&state, StackEvent::KIND, stack);
+        let excess = names.len().saturating_sub(if is_new_operation {
+            MAX_OLD_EVENTS
+        } else {
+            MAX_EVENTS
+        });
+        commands.extend(
+            names[..excess]
+                .iter()
+                .map(|name| removal::<StackEvent>(&state, name)),
+        );
+    }
+    stack.revision += 1;
+    for (index, event) in events.iter().enumerate() {
+        // Clients sort events by their time.
+        let event = StackEvent {
+            at: event.at.after(Duration::from_millis(index as u64)),
+            ..event.clone()
+        };
+        commands.push(replacement(
+            &state,
+            &key(stack, &format!("{:010}-{index}", stack.revision)),
+            &event,
+        )?);
+    }
+
+    if stack.status == Status::DeleteComplete {
+        (stack.definition, stack.previous) = (None, None);
+        stack.imports.clear();
+        commands.extend(retirement(&state, stack)?);
+    } else {
+        commands.push(replacement(&state, &stack.name, stack)?);
+    }
+    api.write_all(commands).await?;
+    remove_unused_definitions(api, stack).await
+}
+
+pub(super) async fn remove_unused_definitions(api: &Api, stack: &Stack) -> Result<(), ApiError> {
+    let state = api.newest();
+    let of_change_sets = lookup::change_sets(&state, stack)
+        .into_iter()
+        .map(|change_set| change_set.definition);
+    let used = of_change_sets
+        .chain(stack.definition.clone())
+        .chain(stack.previous.clone());
+    let used = BTreeSet::from_iter(used.map(|name| key(stack, &name)));
+
+    let unused = names_in(&state, StoredDefinition::KIND, stack)
+        .into_iter()
+        .filter(|name| !used.contains(*name));
+    api.write_all(
+        unused
+            .map(|name| removal::<StoredDefinition>(&state, name))
+            .collect(),
+    )
+    .await
+    .map(drop)
+}
+
+/// Frees the name of a deleted stack. Its events stay for a while, because clients follow them to the end.
+fn retirement(state: &ClusterState, stack: &Stack) -> Result<Vec<Command>, ApiError> {
+    let stored_as = |stack: &Stack| format!("{}/{}", stack.name, stack.uuid);
+    let mut commands = vec![
+        removal::<Stack>(state, &stack.name),
+        replacement(state, &stored_as(stack), stack)?,
+    ];
+    commands.extend(
+        names_in(state, ChangeSet::KIND, stack)
+            .iter()
+            .map(|name| removal::<ChangeSet>(state, name)),
+    );
+
+    let mut deleted = readable::<Stack>(state);
+    deleted.retain(|other| other.status == Status::DeleteComplete);
+    deleted.sort_by_key(|other| std::cmp::Reverse(other.changed_at));
+    for old in deleted.iter().skip(MAX_DELETED_STACKS - 1) {
+        commands.push(removal::<Stack>(state, &stored_as(old)));
+        commands.extend(
+            names_in(state, StackEvent::KIND, old)
+                .iter()
+                .map(|name| removal::<StackEvent>(state, name)),
+        );
+    }
+    Ok(commands)
+}
+
+pub(super) fn names_in<'a>(
+    state: &'a ClusterState,
+    kind: DocumentKind,
+    stack: &Stack,
+) -> Vec<&'a str> {
+    state
+        .documents_in(kind, &stack.uuid)
+        .map(|(name, _)| name)
+        .collect()
+}
