@@ -36,6 +36,7 @@ SERVICES = {
     "events": "events",
     "scheduler": "scheduler",
     "efs": "elasticfilesystem",
+    "cloudformation": "cloudformation",
 }
 # Systems Manager has many services in one.
 OF_SSM = re.compile("Parameter|^(AddTagsToResource|RemoveTagsFromResource|ListTagsForResource)$")
@@ -44,7 +45,7 @@ OF_EC2 = re.compile(
     "NatGatewayAddress$|^DescribeVpcEndpointServices$|"
     "SecurityGroup|^[A-Z][a-z]+(Vpc|Subnet|Route|RouteTable|NetworkAcl|(EgressOnly)?InternetGateway|NatGateway|Address|VpcEndpoint|KeyPair"
     "|LaunchTemplate|FlowLog|Tag)(e?s)?(Attribute|CidrBlock|Association|Entry|Versions?)?$"
-    "|^Describe(Regions|AvailabilityZones|Images|Instances|PrefixLists|NetworkInterfaces)$"
+    "|^Describe(Regions|AvailabilityZones|Images|Instances|PrefixLists|NetworkInterfaces|VpnGateways)$"
 )
 
 

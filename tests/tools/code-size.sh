@@ -7,7 +7,7 @@
 set -euo pipefail
 
 # In kilobytes, for x86-64 and Rust 1.95.
-budget=144000
+budget=147500
 
 [ $# -eq 1 ] || { echo "usage: $0 CTL" >&2; exit 2; }
 bytes=$(size -A "$1" | awk '$1 == ".text" { print $2 }')

@@ -35,6 +35,7 @@ const fn query(name: &'static str, variable: &'static str, version: &'static str
 
 pub const ACM: Api = json("acm", "ACM", "CertificateManager");
 pub const AUTO_SCALING: Api = query("autoscaling", "AUTO_SCALING", "2011-01-01");
+pub const CLOUDFORMATION: Api = query("cloudformation", "CLOUDFORMATION", "2010-05-15");
 pub const CLOUDWATCH: Api = query("monitoring", "CLOUDWATCH", "2010-08-01");
 pub const EC2: Api = query("ec2", "EC2", "2016-11-15");
 pub const ECR: Api = json("ecr", "ECR", "AmazonEC2ContainerRegistry_V20150921");
@@ -44,6 +45,8 @@ pub const ELB: Api = query(
     "ELASTIC_LOAD_BALANCING_V2",
     "2015-12-01",
 );
+pub const IAM: Api = query("iam", "IAM", "2010-05-08");
+pub const RDS: Api = query("rds", "RDS", "2014-10-31");
 pub const SCALING: Api = json(
     "application-autoscaling",
     "APPLICATION_AUTO_SCALING",

@@ -145,6 +145,10 @@ impl Settings {
                 "'{region:.50}' is not an AWS region"
             )));
         }
+        // IAM has one endpoint for all regions.
+        if api.name == "iam" && endpoint.is_none() {
+            return http::parse_endpoint("https://iam.amazonaws.com");
+        }
         let prefix = if api.name == "ecr" { "api." } else { "" };
         let suffix = if region.starts_with("cn-") { ".cn" } else { "" };
         http::parse_endpoint(&endpoint.unwrap_or_else(|| {

@@ -18,6 +18,7 @@ use std::sync::Arc;
 use roadstead_core::id::AccessKeyId;
 use roadstead_core::state::access_key::AccessKey;
 use roadstead_core::state::author::{Author, InfrastructureRole};
+use roadstead_core::state::document::stack::Stack;
 use roadstead_core::{ClusterState, Exception, Rejection};
 use tokio_util::sync::CancellationToken;
 
@@ -126,6 +127,17 @@ impl Api {
     fn as_author(&self, author: &Author) -> Self {
         let api = self.for_author(author);
         api.for_request(api.context.clone(), None)
+    }
+
+    /// Returns the API of the same transaction or dry run, with which a stack makes its calls.
+    fn for_stack(&self, stack: &Stack) -> Self {
+        let mut api = self.for_author(&stack.author);
+        (api.context.dialect, api.context.stack) = (Dialect::Aws, Some(stack.id.clone()));
+        api.store.guard = Some(Arc::new(RequestGuard {
+            node: Arc::clone(&self.node),
+            context: api.context.clone(),
+        }));
+        api
     }
 
     /// Returns the API of the same request and transaction, whose caller has passed a role.

@@ -81,6 +81,11 @@ fn letters(count: u32) -> String {
     (0..count).map(letter).collect()
 }
 
+/// Returns the end of a name that CloudFormation generates.
+pub(crate) fn name_suffix() -> String {
+    letters(12)
+}
+
 /// Returns a uniformly random number in `0..end`.
 pub(crate) fn below(end: usize) -> usize {
     // With 128 random bits, the modulo bias is negligible.

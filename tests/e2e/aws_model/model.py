@@ -25,6 +25,8 @@ def served():
         elif line.startswith("| ") and not line.startswith("| Operation |"):
             operation, rejected = line[2:].split(" | ")[:2]
             operations[operation] = set(re.findall(r"`([\w.]+)`(?=[,:])", rejected))
+    # A stack's fields take effect over time, so tests/e2e/stacks and the server's tests cover them.
+    del services["cloudformation"]
     return services
 
 

@@ -1,11 +1,14 @@
-//! Divides the work on an Express service between its caller, its infrastructure role and ECS itself, as AWS does.
+//! The roles that users pass to ECS and CloudFormation.
+//!
+//! As in AWS, the work on an Express service is divided between its caller, its infrastructure role and ECS itself.
 
 use roadstead_core::ClusterState;
 use roadstead_core::id::ServiceId;
 use roadstead_core::policy::{Context, Decision, RequestPrincipal};
 use roadstead_core::state::author::InfrastructureRole;
-use roadstead_core::state::document::user::OperatorRole::{Admin, Operator};
+use roadstead_core::state::document::user::OperatorRole::{self, Admin, Operator};
 use roadstead_core::state::principal::Session;
+use roadstead_core::state::role::Role;
 
 use super::grant::MinimumRole::Global;
 use super::permission::{Actor, Permission};
@@ -13,6 +16,7 @@ use super::policies;
 use super::task_role::role_arn;
 
 const ECS: &str = "ecs.amazonaws.com";
+const CLOUDFORMATION: &str = "cloudformation.amazonaws.com";
 
 /// The services whose resources the role manages.
 const OF_THE_ROLE: [&str; 3] = ["elasticloadbalancing", "acm", "application-autoscaling"];
@@ -56,39 +60,80 @@ pub(crate) fn pass(
     role: &str,
     service: &ServiceId,
 ) -> Result<InfrastructureRole, String> {
-    let arn = role_arn(state, role);
-
     // The operators of one cluster may pass task roles, but this role reaches every cluster's load balancers.
-    let minimum = Global(if state.settings.strict_permissions {
+    let minimum = if state.settings.strict_permissions {
         Admin
     } else {
         Operator
-    });
-    let to_pass = [Permission::new("iam:PassRole", arn.clone(), minimum)];
-    let keys = Context::from([("iam:PassedToService".to_owned(), vec![ECS.to_owned()])]);
+    };
+    let role = check(
+        state,
+        caller,
+        role,
+        minimum,
+        ECS,
+        state.arns().service(service),
+    )?;
+    Ok(InfrastructureRole {
+        service: service.clone(),
+        session: Session::new(role, "ecs-express".to_owned()),
+    })
+}
+
+/// Like [`pass`], for the role of a stack. A template can make any call with it, so no built-in role below admin may pass one.
+pub(crate) fn pass_to_stack(
+    state: &ClusterState,
+    caller: Actor<'_>,
+    role: &str,
+    stack_id: &str,
+) -> Result<Session, String> {
+    let role = check(
+        state,
+        caller,
+        role,
+        Admin,
+        CLOUDFORMATION,
+        stack_id.to_owned(),
+    )?;
+    Ok(Session::new(role, "AWSCloudFormation".to_owned()))
+}
+
+fn check<'a>(
+    state: &'a ClusterState,
+    caller: Actor<'_>,
+    role: &str,
+    minimum: OperatorRole,
+    recipient: &str,
+    source_arn: String,
+) -> Result<&'a Role, String> {
+    let arn = role_arn(state, role);
+
+    let to_pass = [Permission::new(
+        "iam:PassRole",
+        arn.clone(),
+        Global(minimum),
+    )];
+    let keys = Context::from([("iam:PassedToService".to_owned(), vec![recipient.to_owned()])]);
     if caller.check(state, &to_pass, keys).is_err() {
         return Err(format!("you do not have iam:PassRole for {arn}"));
     }
 
-    let ecs = RequestPrincipal {
+    let principal = RequestPrincipal {
         kind: "Service",
-        names: &[ECS.to_owned()],
+        names: &[recipient.to_owned()],
     };
     let source = [
         ("aws:SourceAccount", state.identity.account.clone()),
-        ("aws:SourceArn", state.arns().service(service)),
+        ("aws:SourceArn", source_arn),
     ];
     let source = Context::from(source.map(|(key, value)| (key.to_owned(), vec![value])));
     match policies::trust(state, &arn) {
         Some((role, trust))
-            if trust.trusts(ecs, "sts:AssumeRole", &source) == Decision::Allowed =>
+            if trust.trusts(principal, "sts:AssumeRole", &source) == Decision::Allowed =>
         {
-            Ok(InfrastructureRole {
-                service: service.clone(),
-                session: Session::new(role, "ecs-express".to_owned()),
-            })
+            Ok(role)
         }
-        Some(_) => Err(format!("{arn} does not trust {ECS}")),
+        Some(_) => Err(format!("{arn} does not trust {recipient}")),
         None => Err(format!("{arn} does not exist")),
     }
 }

@@ -180,7 +180,9 @@ impl Denial {
         let forbidden = |code, text| Fault::new(code, text).with_status(StatusCode::FORBIDDEN);
         match protocol {
             Protocol::Json | Protocol::Cbor => Fault::new("AccessDeniedException", self.message),
-            Protocol::Query | Protocol::RestXml => forbidden("AccessDenied", self.message),
+            Protocol::Query | Protocol::RestXml | Protocol::S3 => {
+                forbidden("AccessDenied", self.message)
+            }
             Protocol::Ec2 => forbidden("UnauthorizedOperation", self.message),
         }
     }
@@ -403,7 +405,13 @@ pub(super) fn context(state: &ClusterState, caller: &Principal, origin: Option<O
     know("aws:PrincipalArn", vec![caller.principal_arn(state)]);
     know(REGION_KEY, vec![state.identity.region.clone()]);
     know("aws:ViaAWSService", vec![false.to_string()]);
-    know("aws:PrincipalAccount", vec![state.identity.account.clone()]);
+    for key in [
+        "aws:PrincipalAccount",
+        "aws:ResourceAccount",
+        "s3:ResourceAccount",
+    ] {
+        know(key, vec![state.identity.account.clone()]);
+    }
     know("aws:userid", vec![caller.id()]);
     let now = humantime::format_rfc3339_seconds(clock::system_time());
     know("aws:CurrentTime", vec![now.to_string()]);

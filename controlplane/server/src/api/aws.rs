@@ -4,6 +4,7 @@ pub(super) mod acm;
 pub(super) mod application_autoscaling;
 pub(super) mod autoscaling;
 pub(super) mod cloud_map;
+pub(crate) mod cloudformation;
 pub(super) mod cloudwatch;
 pub(super) mod code_deploy;
 pub(super) mod daemon;
@@ -24,6 +25,7 @@ mod scheduler;
 pub(super) mod secretsmanager;
 mod sns;
 pub(super) mod ssm;
+pub(crate) mod staging;
 pub(crate) mod sts;
 pub(super) mod tags;
 pub(super) mod waf;
@@ -85,6 +87,8 @@ pub(super) static OPERATIONS: &[Sections] = &[
     events::OPERATIONS,
     scheduler::OPERATIONS,
     efs::OPERATIONS,
+    cloudformation::OPERATIONS,
+    staging::OPERATIONS,
 ];
 
 /// Removes an object's null fields. AWS omits a field that has no value.

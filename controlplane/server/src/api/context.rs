@@ -56,6 +56,8 @@ pub(crate) struct RequestContext {
     pub(crate) is_terraform: bool,
     /// The caller has passed this role to manage an Express service.
     pub(crate) infrastructure_role: Option<Arc<InfrastructureRole>>,
+    /// The ID of the stack that makes the call.
+    pub(crate) stack: Option<String>,
 }
 
 impl RequestContext {
@@ -72,6 +74,7 @@ impl RequestContext {
             is_planned: false,
             is_terraform: false,
             infrastructure_role: None,
+            stack: None,
         }
     }
 

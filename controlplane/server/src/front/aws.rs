@@ -10,12 +10,14 @@ use std::net::SocketAddr;
 use http::request::Parts;
 use http::{HeaderMap, Response};
 use roadstead_wire::json::Value;
+use roadstead_wire::s3::Target;
 use roadstead_wire::{Fault, WireResponse, protocol};
 use tracing::info;
 
 use super::credentials;
 use super::json_call::{JsonCall, Via};
 use crate::access::permission::Origin;
+use crate::api::aws::staging;
 use crate::api::{Api, Dialect, RequestContext, table};
 use crate::id;
 
@@ -39,7 +41,8 @@ pub(super) async fn respond_to(
     head: &Parts,
     body: Result<Vec<u8>, Fault>,
 ) -> Response<Vec<u8>> {
-    if let Some(rejection) = roadstead_wire::foreign::rejection(head) {
+    let is_staging = |target: &Target| staging::accepts(&api.newest(), &target.bucket, &target.key);
+    if let Some(rejection) = roadstead_wire::foreign::rejection(head, &is_staging) {
         return rejection;
     }
     let request_id = id::request();
@@ -67,6 +70,7 @@ pub(super) async fn respond_to(
             is_planned: false,
             is_terraform: is_terraform(&head.headers),
             infrastructure_role: None,
+            stack: None,
             caller,
             dialect: Dialect::Aws,
             origin: Some(from),

@@ -223,7 +223,7 @@ impl Reason {
         };
         match protocol {
             Protocol::Json | Protocol::Cbor => Fault::new(json, message),
-            Protocol::Query | Protocol::Ec2 | Protocol::RestXml => {
+            Protocol::Query | Protocol::Ec2 | Protocol::RestXml | Protocol::S3 => {
                 Fault::new(form, message).with_status(StatusCode::FORBIDDEN)
             }
         }

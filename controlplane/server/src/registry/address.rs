@@ -41,6 +41,13 @@ impl Registry {
         }
     }
 
+    /// Records the address by which CloudFormation templates name this registry.
+    pub(crate) async fn learn_ecr_address(&self, region: &str) -> Result<(), ApiError> {
+        let state = self.node.newest();
+        let address = format!("{}.dkr.ecr.{region}.amazonaws.com", state.identity.account);
+        self.learn(&state, &address).await
+    }
+
     /// Validates the client-controlled `Host`. Only operators may add an address. Otherwise anyone with push access
     /// could claim `docker.io`.
     fn believed(&self, state: &ClusterState, caller: &Principal, used: &str) -> Option<String> {

@@ -10,6 +10,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::access::audit::Audit;
 use crate::access::aws_roles::AwsRoles;
+use crate::api::aws::{cloudformation, staging};
 use crate::api::roadstead::{patching, problems, project};
 use crate::api::{Api, Services};
 use crate::backup::resume::Resumption;
@@ -80,6 +81,7 @@ const LEADER_JOBS: &[JobGroup] = &[
         })]
     },
     |api, _| project::removal::jobs(api),
+    |api, _| vec![cloudformation::runner::job(api), staging::expiry(api)],
     |api, _| vec![patching::runner::job(api)],
     |api, _| vec![backup::schedule::job(api.backup_sources())],
     |api, term| vec![acme::Orders::job(api, &api.services.sealing, term)],

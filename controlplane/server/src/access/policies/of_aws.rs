@@ -5,6 +5,9 @@ use serde_json::json;
 /// The ARN prefix of AWS managed policies.
 pub(crate) const PREFIX: &str = "arn:aws:iam::aws:policy/";
 
+/// The condition key for `WithDecryption`. Only SSM's own operations set it.
+pub(crate) const DECRYPTS_KEY: &str = "roadstead:WithDecryption";
+
 /// Read access to all supported services, excluding secrets.
 const READS: [&str; 48] = [
     "acm:Describe*",
@@ -56,6 +59,12 @@ const READS: [&str; 48] = [
     "wafv2:Get*",
     "wafv2:List*",
 ];
+const READ_STACKS: [&str; 4] = [
+    "cloudformation:Describe*",
+    "cloudformation:Get*",
+    "cloudformation:List*",
+    "cloudformation:ValidateTemplate",
+];
 const PULL: [&str; 4] = [
     "ecr:GetAuthorizationToken",
     "ecr:BatchCheckLayerAvailability",
@@ -84,7 +93,9 @@ const ECS: [&str; 8] = [
 ];
 
 /// Full access, except to identities and the hosts themselves.
-const POWER: [&str; 21] = [
+const POWER: [&str; 23] = [
+    "cloudformation:*",
+    "s3:*",
     "elasticfilesystem:*",
     "sns:*",
     "events:*",
@@ -109,7 +120,7 @@ const POWER: [&str; 21] = [
 ];
 
 /// The policies used by ECS tasks, hosts and pipelines, with their allowed actions.
-const AWS: [(&str, &[&[&str]]); 49] = [
+const AWS: [(&str, &[&[&str]]); 51] = [
     (
         "service-role/AmazonECSTaskExecutionRolePolicy",
         &[&PULL, &WRITE_LOGS],
@@ -183,8 +194,10 @@ const AWS: [(&str, &[&[&str]]); 49] = [
         &[&["cloudwatch:PutMetricData", "logs:*"]],
     ),
     ("SecretsManagerReadWrite", &[&["secretsmanager:*"]]),
-    ("ReadOnlyAccess", &[&READS]),
-    ("job-function/ViewOnlyAccess", &[&READS]),
+    ("ReadOnlyAccess", &[&READS, &READ_STACKS]),
+    ("AWSCloudFormationReadOnlyAccess", &[&READ_STACKS]),
+    ("AWSCloudFormationFullAccess", &[&["cloudformation:*"]]),
+    ("job-function/ViewOnlyAccess", &[&READS, &READ_STACKS]),
     ("PowerUserAccess", &[&POWER]),
     ("IAMFullAccess", &[&["iam:*"]]),
     ("IAMReadOnlyAccess", &[&["iam:Get*", "iam:List*"]]),
@@ -293,6 +306,16 @@ pub(crate) fn text(name: &str) -> Option<String> {
     let statements = known.map(
         |(_, actions)| json!({"Effect": "Allow", "Action": actions.concat(), "Resource": "*"}),
     );
-    let statements: Vec<_> = statements.into_iter().collect();
+    let mut statements: Vec<_> = statements.into_iter().collect();
+
+    // Without the condition, it would read every SecureString that has the default key.
+    if name == "ReadOnlyAccess" {
+        statements.push(json!({
+            "Effect": "Allow",
+            "Action": ["ssm:GetParameter", "ssm:GetParameters", "ssm:GetParametersByPath"],
+            "Resource": "*",
+            "Condition": {"Bool": {DECRYPTS_KEY: "false"}},
+        }));
+    }
     Some(json!({"Version": "2012-10-17", "Statement": statements}).to_string())
 }

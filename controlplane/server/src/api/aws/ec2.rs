@@ -46,6 +46,7 @@ operations! {
         ModifySubnetAttribute: subnet::modify_attribute, write(Global(Operator)).on(&[on::ec2::resources]);
         DeleteSubnet: subnet::delete, write(Global(Operator)).on(&[on::ec2::resources]);
         DescribeNetworkInterfaces: inventory::describe_interfaces, read(InAnyCluster(Viewer));
+        DescribeVpnGateways: inventory::describe_vpn_gateways, read(InAnyCluster(Viewer));
         DescribeInstances: inventory::describe_instances, read(InAnyCluster(Viewer));
         CreateRouteTable: route_table::create, write(Global(Operator)).on(&[on::ec2::resources]);
         DescribeRouteTables: route_table::describe, read(InAnyCluster(Viewer));

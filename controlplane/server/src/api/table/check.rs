@@ -9,9 +9,10 @@ use roadstead_wire::protocol::Service;
 use super::on::{self, RequestFields, Subject};
 use super::prelude::{Admin, Global, write};
 use super::spec::{Access, Source};
-use super::{Operation, Spec};
+use super::{Operation, Spec, needs};
 use crate::access::audit;
 use crate::access::permission::{self, Actor, Denial, Origin, Permission};
+use crate::access::policies::of_aws::DECRYPTS_KEY;
 
 /// A larger gRPC request is not converted to JSON for the permission check.
 const MAX_INSPECTED: usize = 1 << 20;
@@ -198,10 +199,14 @@ impl Check {
                 .or_else(|| self.cluster(&subject, &permission.resource)),
             ..permission
         });
-        let keys = match self.service {
+        let mut keys = match self.service {
             Some(_) => request_keys(&subject),
             None => Context::new(),
         };
+        if self.service == Some(Service::Ssm) {
+            let decrypts = needs::kms::is_on(&subject, "WithDecryption");
+            keys.insert(DECRYPTS_KEY.to_owned(), vec![decrypts.to_string()]);
+        }
         actor.check(state, &Vec::from_iter(permissions), keys)
     }
 

@@ -7,6 +7,7 @@ pub(crate) mod ecs;
 pub(crate) mod elb;
 pub(crate) mod iam;
 pub(crate) mod owner;
+pub(crate) mod stack;
 
 use roadstead_core::id::{SecretName, TaskId};
 use roadstead_core::state::document::file_system::{self, FileSystem};

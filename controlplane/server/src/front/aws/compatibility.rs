@@ -91,6 +91,10 @@ fn served() -> Vec<(Service, Vec<(&'static str, Shape)>)> {
         let Some((service, json)) = operation.service.zip(operation.json) else {
             continue;
         };
+        // These stage templates, and docs/reference/cloudformation.md describes them.
+        if service == Service::S3 {
+            continue;
+        }
         let request = (operation.name, (json.request)());
         match services.last_mut() {
             Some((last, requests)) if *last == service => requests.push(request),

@@ -123,6 +123,9 @@ pub(super) fn require(tab: &Tab, kind: Kind, cluster: Option<&ClusterName>, id: 
         Kind::Instance => ("ecs:DescribeContainerInstances", "containerInstances"),
         Kind::Certificate => ("acm:DescribeCertificate", "CertificateArn"),
         Kind::Alarm => ("cloudwatch:DescribeAlarms", "AlarmNames"),
+        Kind::Stack => {
+            return tab.require("cloudformation:DescribeStacks", &json!({"StackName": id}));
+        }
         Kind::Schedule | Kind::Volume => {
             return tab.require("ecs:ListTasks", &json!({"cluster": cluster}));
         }

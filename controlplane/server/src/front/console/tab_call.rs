@@ -98,6 +98,7 @@ impl Tab {
             is_planned: false,
             is_terraform: false,
             infrastructure_role: None,
+            stack: None,
             empty_fields: None,
             origin: Some(self.from),
             caller,

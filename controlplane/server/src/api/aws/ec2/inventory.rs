@@ -203,3 +203,18 @@ fn visible_clusters(api: &Api, state: &ClusterState, action: &str) -> BTreeSet<C
     });
     visible.cloned().collect()
 }
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct DescribeVpnGatewaysRequest {
+    #[serde(rename = "Filter")]
+    _filter: Vec<Filter>,
+}
+
+/// There are none. CDK asks for them when it looks up a VPC.
+pub(super) async fn describe_vpn_gateways(
+    _api: &Api,
+    _request: DescribeVpnGatewaysRequest,
+) -> Result<Value, ApiError> {
+    Ok(json!({"vpnGatewaySet": []}))
+}

@@ -58,6 +58,10 @@ fn aws_id(name: &str) -> Option<String> {
     Some(format!("{area}{initials}{region}-az{zone}"))
 }
 
+pub(in crate::api) fn names(state: &ClusterState) -> Vec<String> {
+    zones(state).into_iter().map(|zone| zone.name).collect()
+}
+
 pub(super) fn id(zones: &[Zone], name: &str) -> Option<String> {
     aws_id(name).or_else(|| Some(zones.iter().find(|zone| zone.name == name)?.id.clone()))
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_proto::console::DescribeTrafficRequest;
@@ -37,6 +38,19 @@ pub(in crate::api) async fn newest(node: &Node, leader_terms: &LeaderTerms) -> V
     };
     let answered = timeout(REPORT_TIMEOUT, asked).await.ok().flatten();
     answered.map_or_else(Vec::new, |answer| answer.into_inner().load_balancer_nodes)
+}
+
+/// Like [`newest`], but asks no other server.
+pub(in crate::api) fn of_this_leader(leader_terms: &LeaderTerms) -> Vec<Arc<NodeReport>> {
+    let term = leader_terms.current();
+    term.map_or_else(|_| Vec::new(), |term| term.presence.reports())
+}
+
+/// Returns why a load balancer cannot open a port.
+pub(in crate::api) fn port_error(report: &NodeReport, port: u16) -> Option<String> {
+    let begin = format!("port {port} is not open: ");
+    let mut troubles = report.trouble.split("; ");
+    troubles.find_map(|trouble| Some(trouble.strip_prefix(&begin)?.to_owned()))
 }
 
 /// Describes a group's remote targets, using the worst health that any load balancer reports. The cluster state does
@@ -85,11 +99,7 @@ pub(super) async fn refusal(
     revision: u64,
     before: &[NodeReport],
 ) -> Option<String> {
-    let told = |report: &NodeReport| {
-        let begin = format!("port {port} is not open: ");
-        let mut troubles = report.trouble.split("; ");
-        troubles.find_map(|trouble| Some(trouble.strip_prefix(&begin)?.to_owned()))
-    };
+    let told = |report: &NodeReport| port_error(report, port);
     let before = before.iter().filter(|report| told(report).is_some());
     let before: BTreeSet<&str> = before.map(|report| &*report.node_id).collect();
     let until = Instant::now() + PORT_OPEN_TIMEOUT;

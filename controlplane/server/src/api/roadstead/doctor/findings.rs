@@ -161,6 +161,10 @@ pub(super) fn from_health(row: Row) -> Option<Finding> {
         Kind::Schedule => format!("Run `ctl schedule describe {}{cluster}`.", row.name),
         Kind::Service | Kind::Instance => format!("Run `ctl why {}{cluster}`.", row.name),
         Kind::Volume => format!("Run `ctl volume snapshots {}{cluster}`.", row.name),
+        Kind::Stack => format!(
+            "Run `aws cloudformation describe-stack-events --stack-name {}`.",
+            row.name
+        ),
         Kind::Alarm => format!("Run `ctl alarm describe {}`.", row.name),
         Kind::Certificate => "Run `ctl certificate list`.".to_owned(),
         Kind::Server | Kind::LoadBalancer | Kind::ControlPlane => {

@@ -63,7 +63,7 @@ fn find_parameter<'s>(state: &'s ClusterState, reference: &str) -> Option<&'s Pa
     state.parameters.get(&name).map(AsRef::as_ref)
 }
 
-fn is_on(subject: &Subject<'_>, field: &str) -> bool {
+pub(in crate::api::table) fn is_on(subject: &Subject<'_>, field: &str) -> bool {
     let value = subject.members.get(field);
     value.is_some_and(|value| request::read(value) == Ok(true))
 }

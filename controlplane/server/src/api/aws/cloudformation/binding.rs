@@ -1,0 +1,138 @@
+//! The values that stand for the resources and exports that a stack leaves in AWS.
+
+use std::collections::BTreeMap;
+
+use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::document::stack::Binding;
+use roadstead_core::{ClusterState, Rejection};
+use roadstead_proto::console::{
+    DeleteStackBindingsRequest, ListStackBindingsRequest, StackBinding, StackBindingAttribute,
+    StackBindingList,
+};
+use roadstead_stack::definition::EXPORT_PREFIX;
+use roadstead_stack::limits::{MAX_PARAMETER_BYTES, MAX_RESOURCES};
+use roadstead_stack::template::is_logical_id;
+
+use super::{prepare, validation};
+use crate::api::Api;
+use crate::clock;
+use crate::error::ApiError;
+use crate::store::document::{find, removal, replacement};
+
+const MAX_ATTRIBUTES: usize = 20;
+
+/// An unreadable binding is an error. Without it, the stack would create the resource.
+pub(super) fn of_stack(
+    state: &ClusterState,
+    stack: &str,
+) -> Result<BTreeMap<String, Binding>, Rejection> {
+    let mut bindings = BTreeMap::new();
+    for (key, _) in state.documents_in(DocumentKind::StackBinding, stack) {
+        bindings
+            .extend(find(state, key)?.map(|binding| (key[stack.len() + 1..].to_owned(), binding)));
+    }
+    Ok(bindings)
+}
+
+fn describe(state: &ClusterState, stack: &str) -> Result<StackBindingList, ApiError> {
+    let bindings = of_stack(state, stack)?
+        .into_iter()
+        .map(|(name, binding)| StackBinding {
+            name: Some(name),
+            value: Some(binding.value),
+            attributes: binding
+                .attributes
+                .into_iter()
+                .map(|(name, value)| StackBindingAttribute {
+                    name: Some(name),
+                    value: Some(value),
+                })
+                .collect(),
+        });
+    Ok(StackBindingList {
+        stack_name: Some(stack.to_owned()),
+        bindings: bindings.collect(),
+    })
+}
+
+/// Keeps the value and the attributes that the request leaves out.
+pub(super) async fn put(
+    api: &Api,
+    request: StackBindingList,
+) -> Result<StackBindingList, ApiError> {
+    let stack = request.stack_name();
+    prepare::check_name(stack, "The stack's name")?;
+    let too_many = || validation(format!("A stack has at most {MAX_RESOURCES} bindings."));
+    if request.bindings.len() > MAX_RESOURCES {
+        return Err(too_many());
+    }
+
+    for given in &request.bindings {
+        let (name, state) = (given.name(), api.read().await?);
+        if !is_logical_id(name)
+            && !name
+                .strip_prefix(EXPORT_PREFIX)
+                .is_some_and(|export| (1..=255).contains(&export.len()))
+        {
+            return Err(validation(format!(
+                "'{name:.100}' is neither a logical ID nor the name of an export."
+            )));
+        }
+
+        let key = format!("{stack}:{name}");
+        let mut binding: Binding = find(&state, &key)?.unwrap_or_default();
+        binding.bound_at = clock::now();
+        binding.value = given.value.clone().unwrap_or(binding.value);
+        binding.attributes.extend(
+            given
+                .attributes
+                .iter()
+                .map(|attribute| (attribute.name().to_owned(), attribute.value().to_owned())),
+        );
+
+        let mut texts = binding
+            .attributes
+            .iter()
+            .flat_map(|(name, value)| [name, value])
+            .chain([&binding.value]);
+        if binding.attributes.len() > MAX_ATTRIBUTES
+            || texts.any(|text| text.len() > MAX_PARAMETER_BYTES || text.contains('\0'))
+        {
+            return Err(validation(format!(
+                "A binding has at most {MAX_ATTRIBUTES} attributes, and values of up to {MAX_PARAMETER_BYTES} bytes."
+            )));
+        }
+        api.command(replacement(&state, &key, &binding)?).await?;
+    }
+
+    Some(describe(&api.newest(), stack)?)
+        .filter(|all| all.bindings.len() <= MAX_RESOURCES)
+        .ok_or_else(too_many)
+}
+
+pub(super) async fn delete(
+    api: &Api,
+    request: DeleteStackBindingsRequest,
+) -> Result<StackBindingList, ApiError> {
+    let stack = request.stack_name();
+    prepare::check_name(stack, "The stack's name")?;
+
+    for name in &request.names {
+        let (key, state) = (format!("{stack}:{name}"), api.read().await?);
+        if !crate::store::document::is_stored::<Binding>(&state, &key) {
+            return Err(validation(format!(
+                "Stack {stack} has no binding {name:.300}. `ctl stack bindings {stack}` lists them."
+            )));
+        }
+        api.command(removal::<Binding>(&state, &key)).await?;
+    }
+    describe(&api.newest(), stack)
+}
+
+pub(super) async fn list(
+    api: &Api,
+    request: ListStackBindingsRequest,
+) -> Result<StackBindingList, ApiError> {
+    prepare::check_name(request.stack_name(), "The stack's name")?;
+    describe(&*api.read().await?, request.stack_name())
+}
