@@ -33,6 +33,7 @@ mod server;
 mod service_revision;
 mod services;
 mod shared_ports;
+mod stacks;
 mod stored_resources;
 mod tasks;
 mod tls_policies;

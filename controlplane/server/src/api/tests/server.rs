@@ -133,6 +133,7 @@ impl Server {
                 is_planned: false,
                 is_terraform: caller.name() == "terraform",
                 infrastructure_role: None,
+                stack: None,
                 peer: caller.name().to_owned(),
                 caller,
                 dialect: Dialect::Aws,
