@@ -20,7 +20,7 @@ use serde::Serialize;
 
 use self::access::{access_key, audit, authority, aws, operator, token};
 use self::data::{environment_file, parameter, registry, repository, scan, secret, volume};
-use self::deploy::{apply, plan, service, task, task_definition};
+use self::deploy::{apply, plan, service, stack, task, task_definition};
 use self::hosts::{backup, cluster, doctor, drill, host, instance, server, setting, upgrade};
 use self::inspect::{console, cp, exec, logs, port_forward, status, top, why};
 use self::monitor::{
@@ -111,6 +111,9 @@ Examples:
   ctl console
   ctl console --user alice")]
     Console(console::Console),
+    /// Bind the resources that a CloudFormation stack leaves in AWS.
+    #[command(subcommand)]
+    Stack(stack::Command),
     /// Manage clusters.
     #[command(subcommand)]
     Cluster(cluster::Command),
@@ -329,6 +332,7 @@ pub(crate) async fn dispatch(
         Command::Down(down) => Box::pin(apply::down::run(connection, down)).await,
         Command::Compose(command) => apply::compose::run(&command),
         Command::Console(console) => Box::pin(console::run(connection, console)).await,
+        Command::Stack(command) => Box::pin(stack::run(command, connection)).await,
         Command::Setting(command) => Box::pin(setting::run(command, connection)).await,
         Command::Cluster(command) => Box::pin(cluster::run(command, connection)).await,
         Command::Registry(command) => Box::pin(registry::run(command, connection)).await,

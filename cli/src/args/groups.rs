@@ -24,6 +24,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 8] = [
             "task-definition",
             "plan",
             "import",
+            "stack",
         ],
     ),
     (

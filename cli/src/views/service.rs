@@ -2,6 +2,7 @@
 
 use roadstead_base::output::grid::{fields, grid, joined, number, short, text, time};
 use roadstead_client::proto::ecs::{DeploymentConfiguration, Service, ServiceEvent};
+use roadstead_core::state::document::stack;
 use roadstead_core::wording;
 
 use super::arn::target_group_name;
@@ -40,6 +41,7 @@ pub(crate) fn services(services: &[Service]) -> String {
 /// Returns one service with its deployments and its newest events.
 pub(crate) fn service(service: &Service) -> String {
     let configuration = service.deployment_configuration.clone().unwrap_or_default();
+    let stack = service.tags.iter().find(|tag| tag.key() == stack::TAG);
     let head = fields(
         [
             ("Service", text(service.service_name.as_ref())),
@@ -64,6 +66,7 @@ pub(crate) fn service(service: &Service) -> String {
             ("Created", time(service.created_at)),
         ]
         .into_iter()
+        .chain(stack.map(|tag| ("Stack", text(tag.value.as_ref()))))
         .chain(
             configuration
                 .strategy

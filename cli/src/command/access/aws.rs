@@ -54,6 +54,8 @@ struct Variables {
     /// The CA bundle, for AWS's Session Manager plugin.
     #[serde(skip_serializing_if = "Option::is_none")]
     ssl_cert_file: Option<String>,
+    /// Otherwise CDK puts the name of its bucket in front of the endpoint's.
+    cdk_s3_force_path_style: &'static str,
 }
 
 fn unserved(address: &str) -> Error {
@@ -126,6 +128,7 @@ pub(crate) async fn run(command: &Command, connection: &Connection) -> Result<()
         aws_ca_bundle: bundle.clone(),
         node_extra_ca_certs: bundle.clone(),
         ssl_cert_file: bundle,
+        cdk_s3_force_path_style: "1",
     };
     connection.show_exact(&variables, exports)
 }
@@ -141,6 +144,7 @@ fn exports(variables: &Variables) -> String {
         aws_ca_bundle: bundle,
         node_extra_ca_certs: _,
         ssl_cert_file: _,
+        cdk_s3_force_path_style: path_style,
     } = variables;
     let bundle = match bundle {
         Some(path) => ["AWS_CA_BUNDLE", "NODE_EXTRA_CA_CERTS", "SSL_CERT_FILE"]
@@ -150,7 +154,8 @@ fn exports(variables: &Variables) -> String {
     };
     format!(
         "export AWS_ENDPOINT_URL={url}\nexport AWS_REGION={region}\nexport AWS_DEFAULT_REGION={region}\n\
-         export AWS_ACCESS_KEY_ID={id}\nexport AWS_SECRET_ACCESS_KEY={secret}\n{bundle}unset AWS_SESSION_TOKEN AWS_PROFILE"
+         export AWS_ACCESS_KEY_ID={id}\nexport AWS_SECRET_ACCESS_KEY={secret}\nexport CDK_S3_FORCE_PATH_STYLE={path_style}\n\
+         {bundle}unset AWS_SESSION_TOKEN AWS_PROFILE"
     )
 }
 

@@ -133,7 +133,11 @@ pub(crate) fn run(
         )
         .into());
     }
-    let aws = source(flags, globals)?;
+    let aws = source(
+        flags.profile.as_deref(),
+        flags.source_endpoint.as_deref(),
+        globals.region.clone(),
+    )?;
     runtime::block_on(Box::pin(async {
         let mut destination = None;
         if flags.copy_images || flags.copy_secrets {
@@ -260,20 +264,24 @@ fn items(value: &Json) -> &[Json] {
 }
 
 /// Returns a client for the source. The environment may point to the destination, so --profile replaces it.
-fn source(flags: &Ecs, globals: &Globals) -> anyhow::Result<Aws> {
+pub(super) fn source(
+    profile: Option<&str>,
+    endpoint: Option<&str>,
+    region: Option<String>,
+) -> anyhow::Result<Aws> {
     let mut settings = Settings::from_environment(None);
-    if let Some(profile) = &flags.profile {
+    if let Some(profile) = profile {
         settings = settings.with_profile(profile);
     }
-    if let Some(endpoint) = &flags.source_endpoint {
+    if let Some(endpoint) = endpoint {
         settings = settings.with_endpoint(endpoint);
     }
     anyhow::ensure!(
         settings.static_credentials()?.is_some(),
         "no AWS access key found; use --profile, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
     );
-    let Some(region) = globals.region.clone().or(settings.region()?) else {
-        anyhow::bail!("no AWS region is set; use --region");
+    let Some(region) = region.or(settings.region()?) else {
+        anyhow::bail!("no AWS region is set; use --region with `ctl import`, or set AWS_REGION");
     };
     Ok(Aws::new(settings).in_region(&region))
 }
