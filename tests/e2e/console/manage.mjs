@@ -24,7 +24,7 @@ import {
   title,
   visit,
 } from "./browser.mjs";
-import { HIDDEN, MARKUP, createResources } from "./resources.mjs";
+import { HIDDEN, MARKUP, createResources, createStacks } from "./resources.mjs";
 
 /** @import {Page} from "playwright-core" */
 
@@ -224,6 +224,26 @@ async function servicesAndHosts(page) {
   await inspect(page, "backups");
 }
 
+/** @param {Page} page */
+async function stacks(page) {
+  createStacks();
+  await visit(page, "manage/stacks");
+  await see(page, "Rollback complete");
+  await inspect(page, "stacks");
+  await follow(page, "Jobs");
+  await see(page, MARKUP);
+  await see(region(page, "Resources"), "AWS::ECS::Service");
+  await see(region(page, "Recent events"), "Create complete");
+  await inspect(page, "stack");
+  await follow(page, "worker");
+  await follow(page, "Jobs");
+  await title(page, "Jobs");
+
+  await visit(page, "");
+  await follow(page, "Broken");
+  await see(region(page, "Recent events"), "between /16 and /28");
+}
+
 /** @type {(page: Page, open: (url: string) => Promise<Page>) => Promise<void>} */
 async function people(page, open) {
   await visit(page, "manage/people");
@@ -258,6 +278,6 @@ await story(async (/** @type {(url?: string) => Promise<Page>} */ open) => {
   let received = "";
   page.on("websocket", (socket) => socket.on("framereceived", ({ payload }) => (received += payload)));
   await page.reload();
-  for (const step of [routing, images, secretsAndVolumes, schedules, monitoring, servicesAndHosts, people]) await step(page, open);
+  for (const step of [routing, images, secretsAndVolumes, schedules, monitoring, servicesAndHosts, stacks, people]) await step(page, open);
   assert(received.includes("prod/db") && !received.includes(HIDDEN), "the page received a secret");
 });

@@ -2,6 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 import { ctl, register, script, shell } from "./browser.mjs";
 
 /** Part of every secret and webhook path. The server must never send it to a page. */
@@ -55,4 +56,18 @@ export function createResources(port, webhook) {
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -subj /CN=shop.example \
       -addext subjectAltName=DNS:shop.example -addext basicConstraints=CA:FALSE -keyout key.pem -out chain.pem`);
   pushVulnerableImage();
+}
+
+/** Creates a stack with a service, and one that fails. */
+export function createStacks() {
+  const aws = `${fileURLToPath(new URL("../../../target/python/bin/aws", import.meta.url))} cloudformation`;
+  const stacks = {
+    Jobs: { Type: "AWS::ECS::Service", Properties: { ServiceName: "worker", TaskDefinition: "report", DesiredCount: 0 } },
+    Broken: { Type: "AWS::EC2::VPC", Properties: { CidrBlock: "10.0.0.0/8" } },
+  };
+  for (const [name, resource] of Object.entries(stacks)) {
+    const Parameters = { Password: { Type: "String", NoEcho: true, Default: HIDDEN } };
+    writeFileSync("stack.json", JSON.stringify({ Description: MARKUP, Parameters, Resources: { Only: resource } }));
+    shell(`eval "$(ctl aws env)"; ${aws} create-stack --stack-name ${name} --template-body file://stack.json`);
+  }
 }

@@ -12,6 +12,7 @@ import { Notifications } from "./manage/notifications.js";
 import { People } from "./manage/people.js";
 import { Schedule, Schedules } from "./manage/schedules.js";
 import { Secrets } from "./manage/secrets.js";
+import { Stack, Stacks } from "./manage/stacks.js";
 import { Volume, Volumes } from "./manage/volumes.js";
 
 const PAGES = [
@@ -21,6 +22,7 @@ const PAGES = [
   { name: "secrets", label: "Secrets", List: Secrets },
   { name: "volumes", label: "Volumes", List: Volumes, Details: Volume },
   { name: "schedules", label: "Schedules", List: Schedules, Details: Schedule },
+  { name: "stacks", label: "Stacks", List: Stacks, Details: Stack },
   { name: "alarms", label: "Alarms", List: Alarms, Details: Alarm },
   { name: "notifications", label: "Notifications", List: Notifications },
   { name: "backups", label: "Backups", List: Backups },

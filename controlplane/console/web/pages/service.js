@@ -25,10 +25,12 @@ function Status({ of, row, view: { service, tasks, listeners, deployments, urls 
   const revision = lastPart(service.taskDefinition);
   const [running, stopped] = [false, true].map((is) => tasks.rows.filter((task) => task.stopped === is));
   const containers = useDefinition(revision).data?.taskDefinition.containerDefinitions;
+  const stack = service.tags?.find(({ key }) => key === "roadstead:stack")?.value;
   const facts = {
     Application: urls.length > 0 && urls.map((url) => html`<p>${externalLink(url)}</p>`),
     Image: containers?.map(({ image }) => html`<p><code title=${image}>${image.replace(/(@sha256:\w{12})\w+/, "$1…")}</code></p>`),
     Project: row?.project && html`<a href=${link(["project", of.cluster, row.project])}>${row.project}</a>`,
+    Stack: stack && html`<a href=${link(["manage", "stacks", stack])}>${stack}</a>`,
     Revision: html`<a href=${link(["definitions", revision.split(":")[0]], { to: revision })}>${revision}</a>`,
     Tasks: `${service.runningCount} running, ${service.pendingCount} pending, ${service.desiredCount} desired`,
     Listeners: listeners.length > 0 && listeners.map(describeListener),

@@ -20,7 +20,7 @@ export const TaskBadge = ({ health, stopped }) =>
 function pathOf({ kind, cluster, id, project }) {
   if (kind === "controlPlane") return project && ["project", cluster, project];
   if (kind === "schedule" || kind === "volume") return ["manage", `${kind}s`, cluster, id];
-  if (kind === "alarm" || kind === "certificate") return ["manage", `${kind}s`, id];
+  if (["alarm", "certificate", "stack"].includes(kind)) return ["manage", `${kind}s`, id];
   if (kind === "backup") return ["manage", "backups"];
   return cluster && [kind, cluster, id];
 }

@@ -23,6 +23,7 @@ export const KINDS = {
   alarm: "Alarm",
   schedule: "Scheduled job",
   backup: "Backup",
+  stack: "Stack",
 };
 /** Each log is a live call, and a tab has a limited number of those. */
 const MAX_LOGS = 5;

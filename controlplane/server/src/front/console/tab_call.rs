@@ -43,6 +43,14 @@ const SECRET_ACTIONS: [&str; 7] = [
     "ssm:DeleteParameter",
 ];
 
+/// Pages only show stacks. They cannot read a template, which may contain secrets.
+const STACK_ACTIONS: [&str; 4] = [
+    "cloudformation:ListStacks",
+    "cloudformation:DescribeStacks",
+    "cloudformation:DescribeStackResources",
+    "cloudformation:DescribeStackEvents",
+];
+
 /// The result of a call.
 pub(super) type Outcome = Result<(), ApiError>;
 
@@ -168,9 +176,11 @@ pub(super) fn find(name: &str) -> Result<&'static Operation, Rejection> {
     let is_offered = |operation: &&Operation| {
         operation.json.is_some()
             && operation.name != "GetAuthorizationToken"
-            && operation
-                .service
-                .is_none_or(|service| SERVICES.contains(&service) || SECRET_ACTIONS.contains(&name))
+            && operation.service.is_none_or(|service| {
+                SERVICES.contains(&service)
+                    || SECRET_ACTIONS.contains(&name)
+                    || STACK_ACTIONS.contains(&name)
+            })
     };
     operation.filter(is_offered).ok_or_else(|| {
         Rejection::invalid(format!(
