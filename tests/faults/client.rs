@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::{Duration, SystemTime};
 
+use http::request::Builder;
 use nix::sched::{CloneFlags, setns};
 use rand::seq::SliceRandom as _;
 use roadstead_wire::signature::{Credentials, sign};
@@ -149,30 +150,54 @@ impl Aws {
         operation: &str,
         input: &Value,
     ) -> Attempt<Value> {
-        let request = self
-            .signed(service, operation, &input.to_string())
-            .map_err(Failure::rejected)?;
-        let stream = self.connect(server).map_err(Failure::rejected)?;
-        let (status, body) = exchange(stream, &request, AWS_TIMEOUT).map_err(Failure::unknown)?;
-        match status {
-            200 => serde_json::from_str(&body).map_err(Failure::unknown),
-            400..500 => Err(Failure::rejected(body)),
-            _ => Err(Failure::unknown(body)),
-        }
-    }
-
-    fn signed(&self, service: &str, operation: &str, body: &str) -> anyhow::Result<String> {
         let prefix = match service {
             "ecs" => "AmazonEC2ContainerServiceV20141113",
             "ssm" => "AmazonSSM",
             other => other,
         };
         let request = http::Request::post("/")
+            .header("content-type", "application/x-amz-json-1.1")
+            .header("x-amz-target", format!("{prefix}.{operation}"));
+        let body = self.send(server, service, request, &input.to_string())?;
+        serde_json::from_str(&body).map_err(Failure::unknown)
+    }
+
+    /// Calls a service that takes a form, and returns its XML.
+    pub(crate) fn query(
+        &self,
+        server: usize,
+        service: &str,
+        fields: &[(&str, &str)],
+    ) -> Attempt<String> {
+        let fields = fields
+            .iter()
+            .map(|(name, value)| format!("{name}={}", roadstead_wire::encoded(value)));
+        self.send(
+            server,
+            service,
+            http::Request::post("/"),
+            &Vec::from_iter(fields).join("&"),
+        )
+    }
+
+    fn send(&self, server: usize, service: &str, request: Builder, body: &str) -> Attempt<String> {
+        let request = self
+            .signed(service, request, body)
+            .map_err(Failure::rejected)?;
+        let stream = self.connect(server).map_err(Failure::rejected)?;
+        let (status, body) = exchange(stream, &request, AWS_TIMEOUT).map_err(Failure::unknown)?;
+        match status {
+            200 => Ok(body),
+            400..500 => Err(Failure::rejected(body)),
+            _ => Err(Failure::unknown(body)),
+        }
+    }
+
+    fn signed(&self, service: &str, request: Builder, body: &str) -> anyhow::Result<String> {
+        let request = request
             .header("host", AWS_ADDRESS)
             .header("connection", "close")
-            .header("content-type", "application/x-amz-json-1.1")
-            .header("content-length", body.len())
-            .header("x-amz-target", format!("{prefix}.{operation}"));
+            .header("content-length", body.len());
         let (mut head, ()) = request.body(())?.into_parts();
         let credentials = Credentials {
             access_key: &self.access_key,

@@ -31,7 +31,7 @@ use check::{Guarantee, Violation};
 use history::{History, seconds};
 use schedule::{BALANCERS, HOSTS};
 use testbed::{Testbed, block_on};
-use work::{neighbours, on_call, postgres, project, state, volumes, web};
+use work::{neighbours, on_call, postgres, project, stack, state, volumes, web};
 
 const SHOWN_PER_GUARANTEE: usize = 3;
 
@@ -256,6 +256,7 @@ fn work_under_faults(testbed: &Testbed, options: &Options, witness: &Path) -> an
         Box::new(|| inject::run(testbed, &schedule)),
         Box::new(|| state::secrets(testbed)),
         Box::new(|| web::change(testbed)),
+        Box::new(|| stack::change(testbed)),
         Box::new(|| project::change(testbed, witness)),
         Box::new(|| maintenance::take_backups(testbed)),
     ];

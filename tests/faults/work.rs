@@ -4,6 +4,7 @@ pub(crate) mod neighbours;
 pub(crate) mod on_call;
 pub(crate) mod postgres;
 pub(crate) mod project;
+pub(crate) mod stack;
 pub(crate) mod state;
 pub(crate) mod volumes;
 pub(crate) mod web;

@@ -148,7 +148,7 @@ pub(super) fn progress(history: &History) -> Vec<Violation> {
         })
     };
     [
-        "state:", "web:", "volume:", "project:", "on call:", "fault:",
+        "state:", "web:", "volume:", "project:", "stack:", "on call:", "fault:",
     ]
     .into_iter()
     .filter_map(too_little)
