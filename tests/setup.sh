@@ -50,6 +50,12 @@ need_module() {
 
 need_target() { [ -d "$("${RUSTC:-rustc}" --print target-libdir --target "$1")" ] || rustup target add "$1"; }
 
+need_cdk() {
+    need_module aws-cdk@2.1149.0 "deploys stacks"
+    need_module aws-cdk-lib@2.278.0 "describes them"
+    need_module constructs@10.8.1 "CDK's base library"
+}
+
 need_browser() {
     need_command chromium chromium "shows the console"
     need_package fonts-inter "the type in its pictures"
@@ -215,6 +221,7 @@ for_mode() {
             need_command node nodejs "runs AWS's SDK for JavaScript"
             need_module "@aws-sdk/client-ecs@3.901.0" "which must run services too"
             need_module "@aws-sdk/client-sts@3.901.0" "and say who it is"
+            need_cdk
             need_command mkfs.btrfs btrfs-progs "makes a second kind of disk that has reflinks"
             need_command keepalived keepalived "moves an address between load balancers"
             need_program minio minio-server "a bucket that verifies session tokens"
@@ -303,6 +310,7 @@ for_mode() {
             need_command rg ripgrep "the peer for log searches"
             need_command zstd zstd "the peer for the size of logs"
             need_command iperf3 iperf3 "measures the links between hosts"
+            need_cdk
             need_command dockerd docker.io "Swarm and its overlay, to compare with"
             need_program nomad nomad=1.11.3 "the second orchestrator to compare with"
             need_program kube-apiserver kubernetes-server=1.34.3 "the control plane of the third"

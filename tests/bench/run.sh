@@ -3,7 +3,7 @@
 #
 #   tests/bench/run.sh DIRECTORY [PART...]     DIRECTORY has the optimised ctl, bench, load and sample-service
 #
-# A PART is `lb`, `links`, `peers`, or a value of `bench --only`. BASELINE names the optimised ctl of an earlier version to compare with.
+# A PART is `lb`, `links`, `peers`, `stacks`, or a value of `bench --only`. BASELINE names the optimised ctl of an earlier version to compare with.
 # `peers` runs only if it is named, because it needs a disposable machine. SYSTEMS limits it to some orchestrators: see peers.sh.
 set -euo pipefail
 
@@ -12,7 +12,7 @@ set -euo pipefail
 binaries=$(realpath "$1")
 here=$(dirname "$0")
 shift
-[ $# -gt 0 ] || set -- starts pulls rollouts failovers losses commits placements network memory aged lb links logs volumes postgres
+[ $# -gt 0 ] || set -- starts pulls rollouts failovers losses commits placements network memory aged lb links logs volumes postgres stacks
 
 export ROADSTEAD_CTL=$binaries/ctl VOLUME_SCALES=${VOLUME_SCALES:-33} VOLUME_ROUNDS=3 POSTGRES_ROUNDS=5
 read -ra systems <<<"${SYSTEMS-}"
@@ -21,6 +21,7 @@ measure() {
     case $1 in
         lb) BASELINE="" ROUNDS=5 SECONDS_EACH=2 "$here/lb.sh" "$binaries" h1-64 h1-100k https handshakes http2 ;;
         links) RATE=10gbit "$here/network.sh" "$binaries" 3 ;;
+        stacks) "$here/../tools/isolate.sh" "$here/stacks.sh" "$binaries" ;;
         peers) "$here/peers.sh" "$binaries" "${systems[@]}" ;;
         *)
             "$here/../tools/isolate.sh" "$binaries/bench" --only "$1" --rounds "${ROUNDS:-1}" --agents 10000 --tasks 1000000 \

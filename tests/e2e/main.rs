@@ -62,6 +62,7 @@ mod secrets;
 mod server_failover;
 mod service_scaling;
 mod shared_volumes;
+mod stacks;
 mod start_cost;
 mod state_comparison;
 mod stop_reasons;

@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../.."
 tools=target/javascript/node_modules/.bin
 unchecked=tests/javascript/unchecked.txt
 
-find controlplane/console/web tests/e2e/{applications,console} -name '*.js' -o -name '*.mjs' | grep -vxFf $unchecked |
+find controlplane/console/web tests/e2e/{applications,console,stacks} -name '*.js' -o -name '*.[cm]js' | grep -vxFf $unchecked |
     xargs $tools/eslint --config tests/javascript/eslint.config.mjs --max-warnings 0
 
 # tsc cannot exclude an imported file, so this drops the errors of unchecked files. It exits with code 2 when it has reported errors.

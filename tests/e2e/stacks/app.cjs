@@ -1,0 +1,54 @@
+// The CDK application of the tests. The context value `stack` selects one stack, because synthesis takes seconds for each.
+
+const cdk = require("aws-cdk-lib");
+const { aws_applicationautoscaling: scaling, aws_ec2: ec2, aws_ecs: ecs, aws_ecs_patterns: patterns, aws_logs: logs } = cdk;
+
+const app = new cdk.App({ analyticsReporting: true, context: { "@aws-cdk/aws-ec2:restrictDefaultSecurityGroup": true } });
+const name = app.node.getContext("stack");
+const stack = new cdk.Stack(app, name, { env: { account: process.env.CDK_DEFAULT_ACCOUNT, region: process.env.CDK_DEFAULT_REGION } });
+const image = ecs.ContainerImage.fromAsset("app");
+
+/** The stack of most tutorials, with CDK's defaults: no circuit breaker, and half of the tasks may stop. */
+function web() {
+  const cluster = new ecs.Cluster(stack, "Cluster", { vpc: new ec2.Vpc(stack, "Vpc", { maxAzs: 2, vpcName: "web" }) });
+  new patterns.ApplicationLoadBalancedFargateService(stack, "Web", { cluster, desiredCount: 2, taskImageOptions: { image } });
+}
+
+function lookup() {
+  const vpc = ec2.Vpc.fromLookup(stack, "Vpc", { vpcName: "web" });
+  new ec2.SecurityGroup(stack, "Group", { vpc });
+  new cdk.CfnOutput(stack, "Subnets", { value: `${vpc.publicSubnets.length} public, ${vpc.privateSubnets.length} private` });
+  new cdk.CfnOutput(stack, "Zones", { value: stack.availabilityZones.join() });
+}
+
+/** @param {"Fargate" | "Ec2"} kind */
+function all(kind) {
+  const cluster = new ecs.Cluster(stack, "Cluster", { vpc: new ec2.Vpc(stack, "Vpc", { maxAzs: 2 }) });
+  if (kind === "Ec2") cluster.addCapacity("Hosts", { instanceType: new ec2.InstanceType("t3.small") });
+
+  const options = { cluster, memoryLimitMiB: 512, taskImageOptions: { image } };
+  new patterns[`ApplicationLoadBalanced${kind}Service`](stack, "Application", options);
+  const network = new patterns[`NetworkLoadBalanced${kind}Service`](stack, "Network", { ...options, listenerPort: 8081 });
+  // As in AWS, the pattern does not open the tasks' security group.
+  network.service.connections.allowFromAnyIpv4(ec2.Port.allTcp());
+
+  new patterns[`Scheduled${kind}Task`](stack, "Scheduled", {
+    cluster,
+    schedule: scaling.Schedule.expression("rate(1 minute)"),
+    [`scheduled${kind}TaskImageOptions`]: { image, memoryLimitMiB: 512, command: ["/sample-service", "--help"] },
+  });
+  new cdk.aws_ecr.Repository(stack, "Images", { repositoryName: "images", autoDeleteImages: true, removalPolicy: "destroy" });
+  new cdk.CfnOutput(stack, "ClusterName", { value: cluster.clusterName });
+}
+
+function queue() {
+  const { service } = new patterns.QueueProcessingFargateService(stack, "Worker", { image });
+  new cdk.CfnOutput(stack, "Service", { value: service.serviceArn });
+}
+
+({ Web: web, Lookup: lookup, Fargate: () => all("Fargate"), Ec2: () => all("Ec2"), Queue: queue })[name]();
+
+// CDK retains log groups, and the tests check that nothing is left.
+for (const group of stack.node.findAll().filter((node) => node instanceof logs.CfnLogGroup)) {
+  group.applyRemovalPolicy(cdk.RemovalPolicy.DESTROY);
+}
