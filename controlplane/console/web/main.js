@@ -91,7 +91,7 @@ function Console({ status }) {
 }
 
 function Routed({ path: [name, ...path], ...rest }) {
-  const [error] = useErrorBoundary(reportError);
+  const [error] = useErrorBoundary((cause) => reportError(cause));
   useEffect(() => void loadOtherPages(), []);
   const View = PAGES.find((page) => page.name === name)?.View;
   if (error) return html`<${Page} title="This page cannot be shown"><${Failure} error=${error} /><//>`;
