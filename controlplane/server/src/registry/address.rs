@@ -3,6 +3,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
+use roadstead_core::state::document::{self, stack::StagingBucket};
 use roadstead_core::state::principal::Principal;
 use roadstead_core::state::registry::check_address;
 use roadstead_core::{ClusterState, Rejection};
@@ -15,12 +16,18 @@ impl Registry {
     /// to.
     pub(crate) async fn address(&self, caller: &Principal, used: &str) -> Result<String, ApiError> {
         let state = self.node.newest();
+        let endpoint = self.believed(&state, caller, used);
+        for alias in endpoint
+            .iter()
+            .flat_map(|endpoint| hotswap_addresses(&state, endpoint))
+        {
+            self.learn(&state, &alias).await?;
+        }
+
         if let Some(address) = &state.registry.settings.address {
             return Ok(address.clone());
         }
-        let address = self
-            .believed(&state, caller, used)
-            .or_else(|| self.own_addresses().into_iter().next());
+        let address = endpoint.or_else(|| self.own_addresses().into_iter().next());
         let address = address.ok_or_else(|| {
             Rejection::client("This server does not accept pushes: start it with `--aws-bind 0.0.0.0:7480`, or set aws_bind in its configuration.")
         })?;
@@ -110,4 +117,21 @@ impl Registry {
         }
         Ok(())
     }
+}
+
+/// `cdk deploy --hotswap` evaluates a template itself, and takes the endpoint's host for `amazonaws.com`. Returns the
+/// addresses that it then puts in image names.
+fn hotswap_addresses(state: &ClusterState, endpoint: &str) -> Vec<String> {
+    if document::each::<StagingBucket>(state).next().is_none() {
+        return Vec::new();
+    }
+
+    let host = endpoint.rsplit_once(':').map_or(endpoint, |(host, _)| host);
+    let prefix = format!("{}.dkr.ecr.", state.identity.account);
+    let known = state.registry.settings.addresses.iter();
+    known
+        .filter_map(|address| address.strip_prefix(&prefix)?.strip_suffix("amazonaws.com"))
+        .filter_map(|region| Some(format!("{prefix}{region}{}", host.rsplit(region).next()?)))
+        .filter(|address| check_address(address).is_ok())
+        .collect()
 }
