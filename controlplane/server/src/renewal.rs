@@ -9,7 +9,7 @@ use std::time::Duration;
 use roadstead_client::Credentials;
 use roadstead_core::state::trust::{TrustChange, is_due};
 use roadstead_core::{ClusterState, Command, Timestamp};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
 use crate::pki::renewal::{self, PresentedCertificate};
@@ -19,6 +19,8 @@ use crate::raft::{Node, offline};
 use crate::{Config, actions, clock};
 
 type Failure = Box<dyn Error + Send + Sync>;
+
+const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Renews using the state on disk. If all servers' certificates have expired, they cannot elect a leader, and so never
 /// apply their logs.
@@ -46,13 +48,22 @@ pub(crate) async fn keep(config: Arc<Config>, node: Arc<Node>) {
     let mut trust = node.trust();
     let pause = renewal::pause(config.certificate_lifetime).max(Duration::from_secs(1));
     loop {
+        let began = clock::now();
         if let Err(error) = Box::pin(look(&config, &node)).await {
             warn!(error = &*error as &dyn Error, "cannot renew a certificate");
         }
         tokio::select! {
-            () = sleep(pause) => {}
+            _ = timeout(pause, until_set_back(began.max(clock::now()), clock::now)) => {}
             Ok(()) = trust.changed() => {}
         }
+    }
+}
+
+/// Returns once the clock is earlier than `seen`. Other servers reject a certificate that was renewed while the clock was
+/// ahead, so its replacement cannot wait for the next regular check.
+async fn until_set_back(seen: Timestamp, now: impl Fn() -> Timestamp) {
+    while now() >= seen {
+        sleep(CLOCK_CHECK_INTERVAL).await;
     }
 }
 
@@ -128,4 +139,27 @@ fn next_step(
     let has_ended = CertificateDetails::from_pem(&predecessor.authority.certificate)?.ends < now;
     let number = state.trust.number();
     Ok(has_ended.then_some(TrustChange::Retire { number }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_clock_that_is_set_back_ends_the_wait_early() {
+        let (hour, seen) = (Duration::from_hours(1), Timestamp(2000));
+        let steady = timeout(hour, until_set_back(seen, || seen)).await;
+        assert!(steady.is_err());
+
+        let began = tokio::time::Instant::now();
+        let corrected = || {
+            Timestamp(if began.elapsed().as_secs() < 60 {
+                2000
+            } else {
+                1000
+            })
+        };
+        until_set_back(seen, corrected).await;
+        assert!(began.elapsed() <= Duration::from_mins(1) + CLOCK_CHECK_INTERVAL);
+    }
 }
