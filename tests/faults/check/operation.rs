@@ -276,6 +276,7 @@ mod tests {
             "web: a",
             "volume: a",
             "project: a",
+            "stack: a",
             "on call: a",
             "fault: a",
         ];

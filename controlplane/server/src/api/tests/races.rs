@@ -19,7 +19,7 @@ const CLIENTS: usize = 4;
 const PREFIXES: [&str; 7] = [
     "Add", "Create", "Import", "Put", "Register", "Start", "Submit",
 ];
-const NOT_RACED: [(&str, &str); 4] = [
+const NOT_RACED: [(&str, &str); 5] = [
     (
         "CreateBackup PutAdvisories",
         "they write a file, and not the state",
@@ -32,6 +32,10 @@ const NOT_RACED: [(&str, &str); 4] = [
     (
         "SubmitRelease",
         "its job changes the state; `releases` has its race",
+    ),
+    (
+        "PutStackBindings",
+        "It replaces the bindings that it names.",
     ),
 ];
 
