@@ -1,4 +1,4 @@
-//! Takes one step, and describes what the server must store.
+//! Takes one step, and returns the changes for the server to store.
 
 use roadstead_core::Timestamp;
 use roadstead_core::state::document::stack::{OnFailure, Output, Stack, StackEvent, Status};
@@ -33,7 +33,7 @@ pub struct Outcome {
     pub(super) failure: Option<(String, String)>,
 }
 
-/// What a step needs from outside.
+/// The inputs of a step.
 #[derive(Debug, Clone, Copy)]
 pub struct Inputs<'a> {
     /// To the calls that earlier attempts have asked for.

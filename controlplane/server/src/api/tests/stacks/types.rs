@@ -92,7 +92,7 @@ impl Tester {
         }
     }
 
-    /// Deploys the properties, and returns what the API then shows.
+    /// Deploys the properties, and returns the API's description of the resource.
     async fn observe(
         &self,
         resource_type: &ResourceType,
