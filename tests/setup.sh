@@ -210,7 +210,7 @@ for_mode() {
             need_library boto3 boto3==1.45.5 "calls the AWS APIs; Debian 12's lacks their newer fields"
             need_library awscli awscli==1.46.3 "the AWS CLI; Debian 12's ignores AWS_ENDPOINT_URL"
             need_library botocore botocore==1.45.5 "has the API model from which tests are generated"
-            need_library yaml PyYAML==6.0.2 "reads the examples of the generated API tests"
+            need_library yaml PyYAML==6.0.5 "reads the examples of the generated API tests"
             need_library aiosmtpd aiosmtpd==1.4.6 "receives mail"
             need_library standardwebhooks standardwebhooks==1.4.2 "verifies the signatures of webhooks"
             need_library opentelemetry.proto opentelemetry-proto==1.46.2 "decodes OTLP"
@@ -237,6 +237,7 @@ for_mode() {
             compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || add postgresql "stands in for RDS"
             need_docker_root
             need_library moto.server 'moto[server]==5.2.7' "simulates AWS for the import and Terraform tests"
+            need_library cfnlint cfn-lint==1.64.0 "has the schemas of CloudFormation's resource types"
             need_aws_provider 6.46.0
             need_program session-manager-plugin aws-session-manager-plugin=1.2.398.0 "opens the sessions of aws ecs execute-command"
             need_program traefik traefik=3.7.1 "discovers tasks through the ECS API"
