@@ -86,9 +86,14 @@ if [ -x "$crun" ]; then
     PATH=$scratch/bin:$PATH
 fi
 
+ip link add uplink type veth peer name nowhere
+# Duplicate address detection would add the link-local addresses a second or two into the test, and Chromium cancels its requests
+# when an address appears.
+if [ -d /proc/sys/net/ipv6 ]; then
+    echo 0 | tee /proc/sys/net/ipv6/conf/{uplink,nowhere}/accept_dad >/dev/null
+fi
 ip -batch - <<'IP'
 link set lo up
-link add uplink type veth peer name nowhere
 address add 192.0.2.2/24 dev uplink
 link set uplink up
 link set nowhere up

@@ -65,6 +65,7 @@ try {
   await story(async (/** @type {unknown} */ _, /** @type {import("playwright-core").Browser} */ browser) => {
     const url = `https://localhost:${port}/`;
     const page = await browser.newPage({ ignoreHTTPSErrors: true });
+    page.on("requestfailed", (request) => console.error(`${request.url()}: ${request.failure()?.errorText}`));
     await eventually("the listener", () => page.request.get(url, { maxRedirects: 0 }).catch(() => false));
     await page.goto(url);
     await see(page, "Welcome");
