@@ -244,7 +244,7 @@ impl Cluster {
     /// Fails if a role exits unsuccessfully or something is left on the machine.
     pub async fn finish(mut self) -> anyhow::Result<()> {
         for (role, process) in &mut self.roles {
-            let status = process.terminate().await?;
+            let status = process.stop_gracefully().await?;
             ensure!(status.success(), "{role:?} ended with {status}");
         }
         self.installation.remove()?;

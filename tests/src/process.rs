@@ -134,6 +134,21 @@ impl Process {
         self.ended(STOP_DEADLINE).await
     }
 
+    /// Like [`Process::terminate`], but first waits for the role's signal handler, which a role that has just started lacks.
+    ///
+    /// # Errors
+    /// Also fails if the role does not install a handler within 20 s.
+    pub async fn stop_gracefully(&mut self) -> anyhow::Result<ExitStatus> {
+        let what = format!("the SIGTERM handler of {}", self.name);
+        let pid = self.pid()?;
+        eventually(STOP_DEADLINE, &what, async || {
+            Ok(life::catches(pid, Signal::SIGTERM)?.then_some(()))
+        })
+        .await?;
+
+        self.terminate().await
+    }
+
     /// Tells a load balancer to hand over and waits for it to exit. `self` then refers to the successor.
     ///
     /// # Errors
@@ -272,5 +287,15 @@ mod tests {
         role.check_running().unwrap();
         assert!(!role.terminate().await.unwrap().success());
         fs::remove_file(&role.log).unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_role_that_starts_slowly_is_stopped_gracefully() {
+        let log = tempfile::NamedTempFile::new().unwrap();
+        let script = "sleep 0.2; trap 'exit 0' TERM; while :; do sleep 0.05; done";
+        let shell = Path::new("/bin/sh");
+        let mut role = Process::start("slow", shell, ["-c", script], log.path().into()).unwrap();
+
+        assert!(role.stop_gracefully().await.unwrap().success());
     }
 }

@@ -144,6 +144,11 @@ async fn a_certificate_serves_on_every_load_balancer_and_is_replaced_without_the
 
     // The restarted server has the sealing key, and no server stores the private key in plaintext.
     hosts.host(leader).role(Role::Server)?.start_again()?;
+    let restarted = hosts.client_of(leader)?;
+    eventually(DEADLINE, "the restarted server", async || {
+        restarted.clusters().await.map(Some)
+    })
+    .await?;
     let key = replacement.private_key.lines().nth(1).unwrap_or_default();
     for host in SERVERS {
         let data = hosts.host(host).data_directory("controlplane");

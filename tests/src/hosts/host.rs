@@ -231,7 +231,7 @@ impl Host {
 
     pub(super) async fn end(&mut self, role: Role) -> anyhow::Result<()> {
         if let Some(process) = self.roles.get_mut(&role) {
-            let status = process.terminate().await?;
+            let status = process.stop_gracefully().await?;
             ensure!(
                 status.success(),
                 "{role:?} of {} ended with {status}:\n{}",

@@ -4,6 +4,7 @@ use std::io;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Child, ExitStatus};
 
+use anyhow::Context as _;
 use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
@@ -60,6 +61,14 @@ impl ProcessHandle {
         }
         Ok(())
     }
+}
+
+/// Returns whether the process has a handler for the signal.
+pub(super) fn catches(pid: u32, signal: Signal) -> anyhow::Result<bool> {
+    let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigCgt:"));
+    let mask = u64::from_str_radix(mask.context("the status has no SigCgt")?.trim(), 16)?;
+    Ok(mask & (1 << (signal as i32 - 1)) != 0)
 }
 
 fn raw(pid: u32) -> io::Result<Pid> {
