@@ -6,7 +6,8 @@
 #   tests/vagrant/run.sh DIRECTORY keep       makes the machines and keeps them until it is interrupted
 #   tests/vagrant/run.sh DIRECTORY STEP...    these files of tests/vagrant/steps, on the machines that another shell keeps
 #
-# If UPGRADE_FROM names the ctl of an earlier release, that release is installed first and upgraded under load.
+# If UPGRADE_FROM names the static ctl of an earlier release, that release is installed first and upgraded under load.
+# KEEP=1 keeps the machines after a failure, so that you can inspect them and repeat a step.
 #
 # libvirt, the machines and their networks live in namespaces of processes, mounts and networks that end with this script,
 # however it ends. Its files are in target/vagrant-test; the boxes and their copies in libvirt's pool stay there for the next run.
@@ -161,6 +162,12 @@ fi
 
 # ---- the machines ---------------------------------------------------------------------------------------------------
 
+keep_machines() {
+    say "The machines stay until this is interrupted; \`tests/vagrant/run.sh $binaries STEP\` runs a step"
+    sleep infinity &
+    wait
+}
+
 clean_up() {
     local host
     if [ $failed = yes ]; then
@@ -168,6 +175,7 @@ clean_up() {
             printf '\n-- the end of the journal of %s\n' "$host"
             timeout 30 ssh -F "$run/ssh" "$host" sudo journalctl --quiet --no-pager --lines 60 --output short-precise || true
         done
+        [ -z "${KEEP-}" ] || keep_machines
     fi >&8 2>&1
     # The rest ends with the namespaces.
     rm -rf --one-file-system "$run" "$work"/pool/vagrant_*
@@ -243,10 +251,8 @@ say "vagrant up: three machines${ROADSTEAD_KVM:+ by KVM}"
 machines up --no-tty --provision-with shell
 
 if [ "${1-}" = keep ]; then
-    say "They stay until this is interrupted; \`tests/vagrant/run.sh $binaries STEP\` runs a step"
     failed=no
-    sleep infinity &
-    wait
+    keep_machines
 fi
 cd "$own/steps"
 steps ./*
