@@ -83,7 +83,7 @@ long := $(cargo) nextest run --workspace --locked --test-threads $$((2 * $$(npro
 ROADSTEAD_RELEASED_CTL ?= $$(tests/tools/released.sh d64d75d)
 ROADSTEAD_CTL_0_2_0 ?= $$(tests/tools/released.sh 4255e49)
 ROADSTEAD_CTL_0_3_0 ?= $$(tests/tools/released.sh 4f0f6ea)
-ROADSTEAD_CTL_0_4_0 ?= $$(tests/tools/released.sh 2e0c941)
+ROADSTEAD_CTL_0_4_0 ?= $$(tests/tools/released.sh 2e0c941 $(release-build))
 test-long:
 	@tests/tools/preflight.sh $@
 	tests/setup.sh build run test long applications release
@@ -214,10 +214,12 @@ test-full-host:
 
 # Three virtual machines by `vagrant up`, as users have them: limits, kills, a rollout, a reboot, a loss, an upgrade, a restore.
 # UPGRADE=1 starts from the last release. `tests/vagrant/run.sh` says how to keep the machines and run single steps.
+# The binaries are optimised, because unoptimised servers overload machines that run without KVM.
+test-vagrant: release-build := --optimised
 test-vagrant:
 	tests/setup.sh build vagrant
-	$(MAKE) build-for-tests
-	$(if $(UPGRADE),released="$(ROADSTEAD_CTL_0_4_0)" && UPGRADE_FROM="$$(realpath "$$released")") tests/vagrant/run.sh "$(binaries)"
+	$(MAKE) build-optimised
+	$(if $(UPGRADE),released="$(ROADSTEAD_CTL_0_4_0)" && UPGRADE_FROM="$$(realpath "$$released")") tests/vagrant/run.sh "$(optimised)"
 
 # Every page of the console at three widths, from its tests, and the pictures of the docs.
 screenshots:

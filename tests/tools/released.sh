@@ -5,9 +5,11 @@
 #   tests/tools/released.sh 4255e49     release 0.2.0
 #   tests/tools/released.sh 4f0f6ea     release 0.3.0
 #   tests/tools/released.sh 2e0c941     release 0.4.0
+#
+# With --optimised after the commit, it builds a static, optimised binary as in a package, which can install itself on other hosts.
 set -euo pipefail
-if [[ $# -ne 1 || ! $1 =~ ^[0-9a-f]{7,40}$ ]]; then
-    echo "usage: $0 COMMIT" >&2
+if [[ ! $* =~ ^[0-9a-f]{7,40}( --optimised)?$ ]]; then
+    echo "usage: $0 COMMIT [--optimised]" >&2
     exit 2
 fi
 commit=$1
@@ -15,6 +17,14 @@ cd "$(dirname "$0")/../.."
 place=$PWD/target/released/$commit
 source=$place/source
 ctl=$place/debug/ctl
+settings=(CARGO_TARGET_DIR="$place")
+profile=dev
+if [ $# = 2 ]; then
+    machine=$(uname -m)-unknown-linux-gnu
+    profile=dist
+    ctl=$place/$machine/dist/ctl
+    settings+=(CARGO_BUILD_TARGET="$machine" RUSTFLAGS="-C target-feature=+crt-static")
+fi
 
 if [ ! -x "$ctl" ]; then
     if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
@@ -25,6 +35,6 @@ if [ ! -x "$ctl" ]; then
     rm -rf "$source"
     mkdir -p "$source"
     git archive "$commit" | tar -x -C "$source"
-    (cd "$source" && env -u CARGO_BUILD_TARGET -u RUSTFLAGS CARGO_TARGET_DIR="$place" cargo build --locked -p roadstead-cli --bin ctl >&2)
+    (cd "$source" && env -u CARGO_BUILD_TARGET -u RUSTFLAGS "${settings[@]}" cargo build --locked --profile $profile -p roadstead-cli --bin ctl >&2)
 fi
 echo "$ctl"
