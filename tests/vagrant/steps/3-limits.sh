@@ -52,7 +52,8 @@ on "$host" setpriv --reuid nobody unshare --user true || fail "this kernel refus
 refuses 1 "Operation not permitted" ctl exec "$task" -- /busybox unshare --user /busybox true
 
 say "A busy one gets the CPU of its task, and no more"
-throttled() { on "$host" grep -qE '^nr_throttled [1-9]' "$group/../cpu.stat"; }
+# The container's cgroup repeats its task's limit, so either one can throttle it.
+throttled() { on "$host" grep -qE '^nr_throttled [1-9]' "$group/cpu.stat" "$group/../cpu.stat"; }
 ctl exec "$task" -- /busybox timeout 30 /busybox sh -c 'while :; do :; done' &
 busy=$!
 await 30 "the end of its share" throttled
