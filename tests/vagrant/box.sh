@@ -17,6 +17,8 @@ trap 'rm -rf --one-file-system "$root"' EXIT
 
 packages=systemd,systemd-sysv,dbus,udev,libpam-systemd,linux-image-cloud-amd64,initramfs-tools,openssh-server,sudo
 packages+=,containerd,runc,nftables,iproute2,procps,curl,e2fsprogs,wireguard-tools
+# provision.sh would download it. The crun of Debian 12 is too old, so that box uses runc.
+[ "$suite" = bookworm ] || packages+=,crun
 if [ "$security" = selinux ]; then packages+=,selinux-policy-default,policycoreutils; else packages+=,apparmor; fi
 # shellcheck disable=SC2016 # mmdebstrap expands it
 mmdebstrap --quiet --variant=minbase --include="$packages" \

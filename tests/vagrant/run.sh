@@ -1,6 +1,6 @@
 #!/bin/bash
 # Roadstead on three virtual machines, as most users have them: `vagrant up` with vagrant/Vagrantfile, systemd, cgroup v2.
-# s1 runs Debian 12 with AppArmor. s2 and s3 run Debian 13, and s3 enforces SELinux.
+# s1 runs Debian 12 with AppArmor and runc. s2 and s3 run Debian 13 with crun, and s3 enforces SELinux.
 #
 #   tests/vagrant/run.sh DIRECTORY            DIRECTORY has ctl, load and sample-service: all steps, on new machines
 #   tests/vagrant/run.sh DIRECTORY keep       makes the machines and keeps them until it is interrupted
