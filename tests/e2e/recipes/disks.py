@@ -7,6 +7,7 @@ import time
 from cluster import give_disk, step, volumes_directory
 from harness import contains, ctl, edit, eventually, run
 from recipe import (
+    FILE,
     admin,
     create,
     diagnosis,
@@ -69,6 +70,9 @@ for host in range(3):
     give_disk(host, "ext4", f"{DISK_MIB}M")
 create(replicas=3)
 edit("roadstead.d/postgres/db/patroni.yaml", "wal_keep_size: 512MB", "wal_keep_size: 32MB")
+# A standby is unhealthy from its full disk until it has caught up. On a slow machine, this test keeps it so for over five minutes.
+# Its task would then be replaced, which restarts its wait for the archive and stays in `ctl status` as a recent failure.
+edit(FILE, "retries: 30", "retries: 120")
 with diagnosis():
     with outside_bucket():
         follow("--secret")
