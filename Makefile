@@ -266,8 +266,7 @@ lint:
 	PATH=$$PATH:$(CURDIR)/target/conda/bin cargo deny --locked check licenses sources bans
 	target/javascript/node_modules/.bin/prettier --check controlplane/console/web packaging/docs/theme/assets/*.{js,css} tests/e2e/applications tests/e2e/console tests/javascript
 	tests/javascript/lint.sh
-	PATH=$$PATH:$(CURDIR)/target/conda/bin:$(CURDIR)/target/python/bin ruff check tests/bench/peers tests/e2e/applications tests/nfs tests/vm tests/e2e/regions tests/vagrant/dns_client.py tests/e2e/ec2_hosts tests/e2e/released_data tests/e2e/docker_parity tests/e2e/ecs_import \
-	    packaging/docs packaging/recipes packaging/release tests/e2e/maintenance/copies.py tests/e2e/operators tests/e2e/recipes tests/e2e/on_call tests/e2e/projects tests/e2e/real_clients tests/e2e/aws_model tests/e2e/aws_clients/arguments tests/e2e/volume_snapshots tests/e2e/aws_clients/{authors,code_deploy,express,listeners,live,own_cluster,vpcs}.py
+	PATH=$$PATH:$(CURDIR)/target/conda/bin:$(CURDIR)/target/python/bin ruff check --cache-dir target/ruff
 	mypy --strict --no-site-packages --disable-error-code import --cache-dir target/mypy packaging/docs packaging/recipes/postgres/db packaging/release
 	mypy --strict --no-site-packages --cache-dir target/mypy/bench tests/bench/peers
 	PATH=$$PATH:$(CURDIR)/target/conda/bin; if command -v actionlint >/dev/null; then actionlint .github/workflows/*.yml packaging/github/*.yml; \

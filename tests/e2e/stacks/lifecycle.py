@@ -2,7 +2,19 @@
 
 import json
 
-from harness import cdk, ecs, events, eventually, get, inventory, output, run, stack, traffic, write_image
+from harness import (
+    cdk,
+    ecs,
+    events,
+    eventually,
+    get,
+    inventory,
+    output,
+    run,
+    stack,
+    traffic,
+    write_image,
+)
 
 DEPLOY = "deploy -c stack=Web --require-approval never"
 

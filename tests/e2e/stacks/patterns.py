@@ -6,7 +6,17 @@ import re
 from pathlib import Path
 
 import boto3
-from harness import ADDRESS, cdk, ecs, eventually, get, inventory, output, run, write_image
+from harness import (
+    ADDRESS,
+    cdk,
+    ecs,
+    eventually,
+    get,
+    inventory,
+    output,
+    run,
+    write_image,
+)
 
 write_image("v1")
 # A function's code is far above the size limit of staged files.
