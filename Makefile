@@ -30,7 +30,7 @@ slots := --test-threads $$((6 * $$(nproc)))
 # A mirror of Terraform's AWS provider; see tests/tools/skipped.sh.
 export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
-.PHONY: build client build-for-tests build-optimised demo demo-down docs package package-macos release release-packages release-site advisories test test-server test-e2e test-long test-faults test-applications test-bootstrap test-install test-systemd test-distribution test-arm64 test-vm test-containerd2 test-nfs test-full-host test-vagrant screenshots fuzz simulate check lint released-paths bench bench-lb bench-logs bench-network bench-volumes bench-server
+.PHONY: build client build-for-tests build-optimised demo demo-down docs package package-macos release release-packages release-site advisories test test-server test-e2e test-long test-faults test-applications test-bootstrap test-install test-systemd test-distribution test-arm64 test-vm test-containerd2 test-nfs test-full-host test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-logs bench-network bench-volumes bench-server
 
 # A panic aborts, as it does in packages. That saves the code for unwinding, which only tests need.
 build:
@@ -254,11 +254,6 @@ check: lint
 	$(cargo) clippy --workspace --all-targets --locked -- -D warnings
 	$(cargo) clippy -p roadstead-cli --no-default-features --locked -- -D warnings
 
-# Updates the copies at the paths that earlier releases documented: vagrant/README.md.
-released-paths := provision.sh units ec2
-released-paths:
-	cd vagrant && rm -r $(released-paths) && cp -r $(addprefix ../packaging/,$(released-paths)) .
-
 # Every check except Clippy, which needs a build. VAGRANT=no leaves out the Vagrantfile, because Ubuntu 24.04 does not package Vagrant.
 lint:
 	tests/setup.sh build check
@@ -272,7 +267,6 @@ lint:
 	PATH=$$PATH:$(CURDIR)/target/conda/bin; if command -v actionlint >/dev/null; then actionlint .github/workflows/*.yml packaging/github/*.yml; \
 	    else echo "skipping the check of the workflows: install actionlint, or micromamba"; fi
 	shellcheck .ci/* .github/actions/*/*.sh cli/src/command/hosts/drill/installation/checks.sh controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/{e2e,images}/*/*.sh packaging/*.sh packaging/*/*.sh
-	for path in $(released-paths); do diff -r packaging/$$path vagrant/$$path || { echo "run make released-paths"; exit 1; }; done
 ifneq ($(VAGRANT),no)
 	cd vagrant && VAGRANT_HOME=$(CURDIR)/target/vagrant VAGRANT_DOTFILE_PATH=$(CURDIR)/target/vagrant/machines \
 	    VAGRANT_CHECKPOINT_DISABLE=1 vagrant validate --ignore-provider
