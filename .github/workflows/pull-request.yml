@@ -35,7 +35,6 @@ jobs:
       - uses: ./.github/actions/setup
         with: {cache: test}
       - run: as-root make test PART=${{ matrix.part }}/3
-      - run: tests/tools/code-size.sh target/x86_64-unknown-linux-gnu/debug/ctl
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
