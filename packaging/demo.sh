@@ -14,6 +14,9 @@ down="make demo-down"
 [ -z "${ROADSTEAD_CTL:-}" ] || down="ctl demo down"
 data=/var/lib/roadstead-dev
 logs=$data/demo
+# The demo stays running, so its name and port must not be ones that a user's own service would take.
+name=roadstead-demo
+port=8780
 rate=300
 
 say() { printf '\n\033[1m== %s\033[0m\n' "$*"; }
@@ -30,7 +33,7 @@ await() {
     done
 }
 describe_has() {
-    "$ctl" service describe web --output json | grep -q "$1"
+    "$ctl" service describe $name --output json | grep -q "$1"
 }
 is_taken() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 # The last line of what a port answers: a demo needs no HTTP client.
@@ -65,27 +68,26 @@ done
 rm $logs/sample.tar
 
 say "Creating a cluster, load balancer, target group and listener"
-port=8080
 while is_taken $port; do
     echo "port $port is taken; trying the next"
     port=$((port + 1))
 done
 show cluster create default
-show load-balancer create web
-show target-group create web --health-check-path /health --health-check-interval 5 --deregistration-delay 30
-show listener create --load-balancer web --port $port --target-group web
+show load-balancer create $name
+show target-group create $name --health-check-path /health --health-check-interval 5 --deregistration-delay 30
+show listener create --load-balancer $name --port $port --target-group $name
 
-say "Creating task definition web:1 and a service with 4 tasks"
-show task-definition register --file - <<'JSON'
+say "Creating task definition $name:1 and a service with 4 tasks"
+show task-definition register --file - <<JSON
 {
-    "family": "web",
+    "family": "$name",
     "networkMode": "bridge",
     "containerDefinitions": [
-        {"name": "web", "image": "sample:v1", "memory": 32, "portMappings": [{"containerPort": 8080}], "stopTimeout": 5}
+        {"name": "sample", "image": "sample:v1", "memory": 32, "portMappings": [{"containerPort": 8080}], "stopTimeout": 5}
     ]
 }
 JSON
-show service create web --task-definition web --desired-count 4 --load-balancer web:web:8080
+show service create $name --task-definition $name --desired-count 4 --load-balancer $name:sample:8080
 await 60 "the service" describe_has '"rolloutState": "COMPLETED"'
 url=http://127.0.0.1:$port/
 echo "$url answers: $(answer $port)"
@@ -95,8 +97,8 @@ coproc load { exec "$binaries/load" --url $url --rate $rate --until-stdin-closes
 load_pid=$!
 load_stdin=${load[1]}
 sleep 2 # of v1 under load, before anything changes
-update=("$ctl" service update web --image sample:v2)
-echo '$ ctl service update web --image sample:v2'
+update=("$ctl" service update "$name" --image sample:v2)
+echo "\$ ctl service update $name --image sample:v2"
 if [ -t 1 ]; then
     # script(1) keeps what the terminal shows, for the check below.
     script --quiet --return --flush --command "${update[*]@Q}" $logs/rollout.log || fail "the rollout failed"
@@ -121,12 +123,12 @@ Try next:
 
   export PATH="$(dirname "$(realpath "$ctl")"):\$PATH" ROADSTEAD_CONTEXT=$data/context.toml
   curl $url
-  ctl console                       prints a link for your browser
+  ctl console                              prints a link for your browser
   ctl service list
-  ctl service describe web
-  ctl service rollback web          back to v1
-  ctl service update web --desired-count 8
+  ctl service describe $name
+  ctl service rollback $name      back to v1
+  ctl service update $name --desired-count 8
   ctl task list
-  ctl target-group health web
-  $(printf '%-33s' "$down") removes the demo
+  ctl target-group health $name
+  $(printf '%-40s' "$down") removes the demo
 TEXT
