@@ -272,8 +272,13 @@ ifneq ($(VAGRANT),no)
 	    VAGRANT_CHECKPOINT_DISABLE=1 vagrant validate --ignore-provider
 endif
 
+# Swarm, Nomad and Kubernetes are installed and started only in a disposable virtual machine.
+peers := $(filter swarm nomad kubernetes,$(or $(SYSTEMS),$(if $(filter peers,$(ONLY)),swarm)))
+setup-peers := $(if $(peers),tests/bench/require-disposable-vm.sh && tests/setup.sh peers)
+
 # The figures of docs/benchmarks.md, or the parts in ONLY. The other bench targets measure one area in more depth.
 bench:
+	$(setup-peers)
 	tests/setup.sh build run test bench
 	$(MAKE) build-optimised more="--bin bench"
 	tests/bench/run.sh "$(optimised)" $(ONLY)
@@ -295,8 +300,10 @@ bench-lb:
 bench-logs:
 	LOG_MEGABYTES=5000 $(MAKE) bench ONLY=logs
 
-# The links between hosts against the plain link and Docker Swarm's overlay. The kernel carries them, so nothing is optimised.
+# The links between hosts against the plain link, and with SYSTEMS=swarm against Swarm's overlay. The kernel carries them, so
+# nothing is optimised.
 bench-network:
+	$(setup-peers)
 	tests/setup.sh build run test bench
 	$(MAKE) build
 	RATE=1gbit tests/bench/network.sh "$(binaries)"

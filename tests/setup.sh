@@ -2,12 +2,12 @@
 # Installs what is missing on a Debian machine, and says what and why. Run as root:
 #
 #   tests/setup.sh MODE...      MODE is any of  compile  build  package  release  macos  run  test  long  fuzz  aarch64
-#                                               emulator  nfs  vagrant  check  bench  applications
+#                                               emulator  nfs  vagrant  check  bench  peers  applications
 #
 # What is there already is left alone, also when it came from elsewhere (Docker's containerd, for one). The packages
 # start no daemon, now or at the next boot: Roadstead starts its own containerd, and the tests their own registry.
 #
-# Only `long`, `bench` and `applications` require programs from conda-forge. The other modes install them if micromamba is on the path.
+# Only `long`, `bench`, `peers` and `applications` require programs from conda-forge. The other modes install them if micromamba is on the path.
 set -euo pipefail
 
 export PATH="$PATH:/usr/sbin:/sbin:${CARGO_HOME:-$HOME/.cargo}/bin"
@@ -317,6 +317,10 @@ for_mode() {
             need_command zstd zstd "the peer for the size of logs"
             need_command iperf3 iperf3 "measures the links between hosts"
             need_cdk
+            need_program weed seaweedfs=4.18 "stores the PostgreSQL recipe's backups"
+            need_browser
+            ;;
+        peers)
             need_command dockerd docker.io "Swarm and its overlay, to compare with"
             need_program nomad nomad=1.11.3 "the second orchestrator to compare with"
             need_program kube-apiserver kubernetes-server=1.34.3 "the control plane of the third"
@@ -324,11 +328,9 @@ for_mode() {
             need_command etcd etcd-server "stores its state"
             need_package containernetworking-plugins "connects its pods"
             need_program traefik traefik=3.7.1 "the load balancer of all three"
-            need_program weed seaweedfs=4.18 "stores the PostgreSQL recipe's backups"
-            need_browser
             ;;
         *)
-            echo "usage: $0 compile|build|package|release|macos|run|test|long|fuzz|aarch64|emulator|nfs|vagrant|check|bench|applications ..." >&2
+            echo "usage: $0 compile|build|package|release|macos|run|test|long|fuzz|aarch64|emulator|nfs|vagrant|check|bench|peers|applications ..." >&2
             exit 2
             ;;
     esac

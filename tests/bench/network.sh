@@ -1,13 +1,18 @@
 #!/bin/bash
-# Throughput between two containers on two hosts, by iperf3: each kind of link against the plain link and against Docker Swarm's
-# overlay. The hosts are network namespaces that end with this script. Every round measures all of them, one after the other.
+# Throughput between two containers on two hosts, by iperf3: each kind of link against the plain link. The hosts are
+# network namespaces that end with this script. Every round measures all links, one after the other.
 #
 #   tests/bench/network.sh DIRECTORY [ROUNDS]     DIRECTORY has ctl and sample-service
 #
 # RATE=1gbit limits the link between the hosts. Without it the link is as fast as the CPU, and the figures compare CPU per byte.
+# SYSTEMS=swarm adds Docker Swarm's overlay, which starts only in a disposable virtual machine.
 set -euo pipefail
 
 [ $# -ge 1 ] || { echo "usage: $0 DIRECTORY [ROUNDS]" >&2; exit 2; }
+has_swarm() { [[ " ${SYSTEMS-} " == *" swarm "* ]]; }
+if has_swarm; then
+    "$(dirname "$0")/require-disposable-vm.sh"
+fi
 if [ -z "${ALONE-}" ]; then
     ALONE=yes exec unshare --net --mount --pid --fork --kill-child --mount-proc "$BASH" "$0" "$@"
 fi
@@ -22,7 +27,7 @@ on() { nsenter "--net=/run/netns/$1" "${@:2}"; }
 swarm() { docker --host "unix://$work/docker$1.sock" "${@:2}"; }
 clean_up() {
     set +e
-    for n in 1 2; do swarm $n rm --force "iperf$n"; done
+    has_swarm && for n in 1 2; do swarm $n rm --force "iperf$n"; done
     kill "${pids[@]}"
     wait "${pids[@]}"
     for n in 1 2; do on "ours$n" ctl agent remove --data-dir "$work/agent$n"; done
@@ -71,22 +76,24 @@ ctl task-definition register - >/dev/null <<<'{"family": "iperf", "networkMode":
 ctl service create iperf --task-definition iperf --desired-count 2 --wait &>>ctl.log
 ours=(/run/iperf[12]-agent/netns/*)
 
-echo "starting Docker Swarm" >&2
-for n in 1 2; do
-    start swarm$n dockerd --host "unix://$work/docker$n.sock" --data-root "$work/docker$n" --exec-root /run/docker$n --pidfile /run/docker$n.pid
-    await swarm $n info
-    tar -C /bin -c busybox | swarm $n import - box >/dev/null
-done
-swarm 1 swarm init --advertise-addr 192.0.2.1 >/dev/null
-swarm 2 swarm join --token "$(swarm 1 swarm join-token --quiet worker)" 192.0.2.1:2377 >/dev/null
-swarm 1 network create --driver overlay --attachable iperf >/dev/null
 theirs=()
-for n in 1 2; do
-    swarm $n run --detach --pull never --name iperf$n --network iperf box /busybox sleep 86400 >/dev/null
-    theirs+=("/proc/$(swarm $n inspect --format '{{.State.Pid}}' iperf$n)/ns/net")
-done
+if has_swarm; then
+    echo "starting Docker Swarm" >&2
+    for n in 1 2; do
+        start swarm$n dockerd --host "unix://$work/docker$n.sock" --data-root "$work/docker$n" --exec-root /run/docker$n --pidfile /run/docker$n.pid
+        await swarm $n info
+        tar -C /bin -c busybox | swarm $n import - box >/dev/null
+    done
+    swarm 1 swarm init --advertise-addr 192.0.2.1 >/dev/null
+    swarm 2 swarm join --token "$(swarm 1 swarm join-token --quiet worker)" 192.0.2.1:2377 >/dev/null
+    swarm 1 network create --driver overlay --attachable iperf >/dev/null
+    for n in 1 2; do
+        swarm $n run --detach --pull never --name iperf$n --network iperf box /busybox sleep 86400 >/dev/null
+        theirs+=("/proc/$(swarm $n inspect --format '{{.State.Pid}}' iperf$n)/ns/net")
+    done
+fi
 
-for server in /run/netns/plain2 "${ours[1]}" "${theirs[1]}"; do
+for server in /run/netns/plain2 "${ours[1]}" "${theirs[@]:1}"; do
     nsenter "--net=$server" iperf3 --server --daemon
 done
 # measure NAME CLIENT SERVER: the last two are network namespaces.
@@ -109,7 +116,7 @@ for _ in $(seq "$rounds"); do
     by routes eth0 --mode auto
     by VXLAN vxlan --mode vxlan --checksum-offload false
     by "VXLAN with offload" vxlan --checksum-offload true
-    measure Swarm "${theirs[@]}"
+    ! has_swarm || measure Swarm "${theirs[@]}"
     by WireGuard wg --mode wireguard
 done
 
@@ -120,9 +127,10 @@ rates = {}
 for line in open("results"):
     name, rate = line.split("\t")
     rates.setdefault(name, []).append(float(rate))
-print("| link | Mbit/s | of the plain link | of Swarm |\n|---|---|---|---|")
+peers = [peer for peer in ["plain link", "Swarm"] if peer in rates]
+print("| link | Mbit/s |" + "".join(f" ratio to {peer} |" for peer in peers) + "\n|---|---|" + "---|" * len(peers))
 for name, own in rates.items():
-    ratios = ([one / other for one, other in zip(own, rates[peer])] for peer in ["plain link", "Swarm"])
+    ratios = ([one / other for one, other in zip(own, rates[peer])] for peer in peers)
     cells = (f"{median(all):.2f} ({min(all):.2f} to {max(all):.2f})" for all in ratios)
     print(f"| {name} | {median(own):,.0f} | {' | '.join(cells)} |")
 PYTHON

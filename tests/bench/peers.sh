@@ -10,7 +10,7 @@
 #   PROFILE=1    also prints the CPU time, context switches and memory of each of Roadstead's idle processes
 #
 # Each system has its own network, mount and process namespaces and its own HOME. No packet leaves, and no process outlives its system.
-# The peers' daemons still share the machine's kernel, control groups and devices, so run them only on a machine that may crash.
+# The peers' daemons still share the machine's kernel, control groups and devices, so they start only in a disposable virtual machine.
 set -euo pipefail
 
 script=$(realpath "$0")
@@ -93,9 +93,10 @@ for system in "$@"; do
         kubernetes) programs+=(ctr etcd kube-{apiserver,controller-manager,scheduler} kubelet openssl traefik /usr/lib/cni/bridge) ;;
         *) usage ;;
     esac
+    [[ $system == roadstead* ]] || "$here/require-disposable-vm.sh"
 done
 for program in "${programs[@]}"; do
-    command -v "$program" >/dev/null || { echo "$0: $program is missing; run tests/setup.sh build run test bench" >&2; exit 1; }
+    command -v "$program" >/dev/null || { echo "$0: $program is missing; run tests/setup.sh build run test extended bench peers" >&2; exit 1; }
 done
 
 # Every system names its control groups after the tag, except Nomad. Nomad's groups stay if they were there before.

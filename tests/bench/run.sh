@@ -4,7 +4,7 @@
 #   tests/bench/run.sh DIRECTORY [PART...]     DIRECTORY has the optimised ctl, bench, load and sample-service
 #
 # A PART is `lb`, `links`, `peers`, `stacks`, or a value of `bench --only`. BASELINE names the optimised ctl of an earlier version to compare with.
-# `peers` runs only if it is named, because it needs a disposable machine. SYSTEMS limits it to some orchestrators: see peers.sh.
+# `peers` runs only if it is named, because it needs a disposable virtual machine. SYSTEMS selects orchestrators: see peers.sh and network.sh.
 set -euo pipefail
 
 [ $# -ge 1 ] || { echo "usage: $0 DIRECTORY [PART...]" >&2; exit 2; }
