@@ -101,7 +101,7 @@ read_arguments() {
             --first) first=yes ;;
             --remove) remove=yes ;;
             --with-volumes) with_volumes=--with-volumes ;;
-            --binary | --address | --join | --servers | --cluster | --token | --timeout | --patience)
+            --binary | --address | --join | --servers | --cluster | --token | --timeout)
                 [ $# -gt 0 ] || wrong "$option needs a value"
                 take "$option" "$1"
                 shift
@@ -122,7 +122,7 @@ take() {
             [[ $2 =~ ^[A-Za-z0-9_-]{1,255}$ ]] || wrong "--cluster: the name must be 1 to 255 letters, digits, hyphens or underscores"
             cluster=$2
             ;;
-        --timeout | --patience)
+        --timeout)
             [[ $2 =~ ^[1-9][0-9]*$ ]] || wrong "$1: expected a positive number of seconds, got $2"
             timeout_seconds=$2
             ;;
@@ -441,18 +441,17 @@ write_context() {
 # ---- joining ------------------------------------------------------------------------------------------------------
 
 join_control_plane() {
-    local role=$1 part command
+    local role=$1 command
     has_joined "$role" && return
-    part=$(part_of "$role")
     # An interrupted join can leave a certificate for a server that has never run.
     [ "$role" != server ] || [ -e $data/server/log.redb ] || rm -rf $data/server/tls
     if [ "$role" = server ] && [ -n "$first" ]; then
         touch $needs_cluster
-        as_user "$(user_of server)" "$binary" controlplane init --address "$address" --data-dir $data/server
+        as_user "$(user_of server)" "$binary" server init --address "$address" --data-dir $data/server
         changed "initialized a new control plane on this host"
         return
     fi
-    command=("$binary" "$part" join --data-dir "$data/$role")
+    command=("$binary" "${role/lb/load-balancer}" join --data-dir "$data/$role")
     [ "$role" != server ] || command+=(--address "$address")
     if [ -n "${token[$role]-}" ]; then
         command+=(--server "https://$(with_port "$server")")
@@ -604,7 +603,7 @@ remove_role() {
     if [ "$role" = agent ] && [ -e $data/agent/agent.toml ]; then
         say "agent: stopping its containers and its containerd"
         # It refuses while there are volumes, unless it may delete them; nothing is deleted then.
-        $binary agent remove --data-dir $data/agent $with_volumes
+        $binary agent delete --data-dir $data/agent $with_volumes
     fi
     if [ -e "$data/$role" ]; then
         rm -rf "${data:?}/$role"

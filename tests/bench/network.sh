@@ -30,7 +30,7 @@ clean_up() {
     has_swarm && for n in 1 2; do swarm $n rm --force "iperf$n"; done
     kill "${pids[@]}"
     wait "${pids[@]}"
-    for n in 1 2; do on "ours$n" ctl agent remove --data-dir "$work/agent$n"; done
+    for n in 1 2; do on "ours$n" ctl agent delete --data-dir "$work/agent$n"; done
     rm -rf "$work"
 } &>/dev/null
 pids=()
@@ -62,7 +62,7 @@ done
 
 echo "starting Roadstead" >&2
 sample-service image --version v1 --output sample.tar
-ctl controlplane init --address 192.0.2.1 --data-dir server >/dev/null
+ctl server init --address 192.0.2.1 --data-dir server >/dev/null
 start ours1 ctl controlplane --data-dir server
 await ctl cluster create default
 for n in 1 2; do
@@ -107,7 +107,7 @@ measure() {
 has_route() { [[ $(on ours1 ip route show proto 82 | grep /22) == *$1* ]]; }
 # by NAME INTERFACE SETTING...
 by() {
-    ctl network set "${@:3}" >/dev/null
+    ctl network update "${@:3}" >/dev/null
     await has_route "$2"
     measure "$1" "${ours[@]}"
 }

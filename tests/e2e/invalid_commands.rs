@@ -111,7 +111,7 @@ const REFUSED: &[Case] = &[
         "healthCheckIntervalSeconds",
     ),
     (
-        "target-group modify nothing --health-check-interval 9",
+        "target-group update nothing --health-check-interval 9",
         1,
         "nothing",
     ),
@@ -125,10 +125,10 @@ const REFUSED: &[Case] = &[
         1,
         "taskRole: no such field",
     ),
-    ("registry set --address https://example.com", 1, "HOST:PORT"),
-    ("registry set --refuse-findings bad", 1, "critical"),
+    ("registry update --address https://example.com", 1, "HOST:PORT"),
+    ("registry update --refuse-findings bad", 1, "critical"),
     (
-        "registry add-cache hub hub.example --secret nothing",
+        "registry create-cache hub hub.example --secret nothing",
         1,
         "no secret nothing",
     ),

@@ -148,7 +148,7 @@ async fn requests_change_their_region(world: &World) -> anyhow::Result<()> {
         "west dns set shop.test $WEST --health-check https://shop.test:$HTTPS/health
          west dns set shop.test $EAST --health-check https://shop.test:$HTTPS/health --standby
          west target-group create east --https --remote $EAST:$HTTPS --health-check-host shop.test
-         west rule modify public:$HTTPS:10 --target-group default-web-8080=1 --target-group east=1",
+         west rule update public:$HTTPS:10 --target-group default-web-8080=1 --target-group east=1",
     )?;
     world
         .sees("west target-group health east", " healthy")
@@ -157,8 +157,8 @@ async fn requests_change_their_region(world: &World) -> anyhow::Result<()> {
     world.sees("get $WEST", "v1 ").await?;
     world.sees("ask +short shop.test", "127.0.0.2").await?;
     world.run(
-        "west rule modify public:$HTTPS:10 --target-group default-web-8080
-         west target-group modify default-web-8080 --failover east",
+        "west rule update public:$HTTPS:10 --target-group default-web-8080
+         west target-group update default-web-8080 --failover east",
     )?;
     world.refuses("west target-group delete east", "fails over")?;
     world.run("west service update web --desired-count 0")?;
@@ -170,7 +170,7 @@ async fn requests_change_their_region(world: &World) -> anyhow::Result<()> {
     // Each now points at the other.
     world.run(
         "east target-group create west --https --remote $WEST:$HTTPS
-         east rule modify public:$HTTPS:1 --target-group west",
+         east rule update public:$HTTPS:1 --target-group west",
     )?;
     world.sees("get $WEST -i", "HTTP/2 503").await
 }

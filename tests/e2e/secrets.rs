@@ -70,7 +70,7 @@ async fn an_environment_file_is_below_the_definition() -> anyhow::Result<()> {
     fs::write(&file, "# of the shop\nVERSION=from-the-file\nPORT=9\n")?;
     let arn = "arn:aws:s3:::config/prod.env";
     let path = file.display().to_string();
-    ctl(&cluster, &["environment-file", "put", arn, &path])?;
+    ctl(&cluster, &["environment-file", "set", arn, &path])?;
     let mut container = web::container("sample:v1", &[("PORT", "8080")]);
     container.environment_files = vec![EnvironmentFile {
         value: Some(arn.to_owned()),

@@ -84,11 +84,11 @@ async fn until_somebody_removes_them() -> anyhow::Result<()> {
     let starts = std::fs::read_to_string(volume.path().join("starts"))?;
     ensure!(starts.lines().count() == 4, "{starts}");
 
-    for command in ["remove", "backup", "restore"] {
+    for command in ["delete", "backup", "restore"] {
         let file = cluster.directory().join("none.tar");
         std::fs::write(&file, "")?;
         let mut arguments = vec!["volume", command, "data"];
-        arguments.extend((command != "remove").then(|| path(&file)).transpose()?);
+        arguments.extend((command != "delete").then(|| path(&file)).transpose()?);
         let refused = cluster.ctl(&arguments)?;
         let said = String::from_utf8_lossy(&refused.stderr);
         ensure!(said.contains("Volume data is in use by task"), "{said}");
@@ -96,7 +96,7 @@ async fn until_somebody_removes_them() -> anyhow::Result<()> {
     ctl(&cluster, &["service", "delete", WEB, "--force"])?;
     eventually(DEADLINE, "the end of the volume", async || {
         cluster
-            .ctl(&["volume", "remove", "data", "--purge", "--yes"])
+            .ctl(&["volume", "delete", "data", "--purge", "--yes"])
             .ok();
         Ok((!volume.path().exists()).then_some(()))
     })

@@ -465,7 +465,7 @@ on s1 systemctl start roadstead-lb
 
 say "A role that does not come up is told, with its journal"
 on s2 sh -c 'echo "addres = 1" >>/etc/roadstead/agent.toml; systemctl restart roadstead-agent' || true
-refuses 69 "unknown field" provision s2 --patience 20 agent
+refuses 69 "unknown field" provision s2 --timeout 20 agent
 on s2 sed -i '/^addres =/d' /etc/roadstead/agent.toml
 says "agent is healthy" provision s2 agent
 
@@ -507,7 +507,7 @@ await 60 "s3 without tasks" is_empty
 on s3 /packaging/provision.sh --remove agent lb
 on s1 ctl instance deregister "$instance"
 number=$(on s3 sed -n 's/^id = //p' /var/lib/roadstead/server/joined.toml)
-on s1 ctl server remove "$number"
+on s1 ctl server delete "$number"
 on s3 /packaging/provision.sh --remove server
 says "nothing to do" on s3 /packaging/provision.sh --remove server agent lb
 left=$(on s3 sh -c 'ls -d /var/lib/roadstead /etc/roadstead /etc/systemd/system/roadstead* /usr/local/bin/ctl /run/roadstead* /var/log/roadstead 2>/dev/null; getent passwd | grep roadstead' || true)

@@ -77,7 +77,7 @@ def strict_permissions_honor_enable_execute_command():
     closed, opened = start("job:1"), start("job:1", enableExecuteCommand=True)
     for task in closed, opened:
         wait(task, "RUNNING")
-    ctl("operator add bob --role viewer")
+    ctl("operator create bob --role viewer")
     assert opened.split("/")[-1] not in ctl("doctor", "note: strict-permissions", closed.split("/")[-1])
     ctl("setting set strict-permissions true")
     ctl(f"exec {closed} -- /sample-service --help", "execute command was not enabled", code=1)

@@ -18,7 +18,7 @@ export HOME=$PWD ROADSTEAD_ENDPOINT=unix:$PWD/server.sock AWS_EC2_METADATA_DISAB
 mkdir "$ISSUER"
 openssl req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN=localhost -addext subjectAltName=DNS:localhost \
     -addext basicConstraints=critical,CA:FALSE -keyout "$ISSUER/key.pem" -out "$ISSUER/certificate.pem" 2>openssl.log
-"$ctl" controlplane init --address localhost --data-dir server >init.log
+"$ctl" server init --address localhost --data-dir server >init.log
 SSL_CERT_FILE=$ISSUER/certificate.pem "$ctl" controlplane --data-dir server --listen "unix:$PWD/server.sock" \
     --aws-bind 0.0.0.0:7480 2>server.log &
 for _ in {1..200}; do

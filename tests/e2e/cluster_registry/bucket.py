@@ -34,7 +34,7 @@ def move():
     s3 = boto3.client("s3", endpoint_url=f"http://{address}", aws_access_key_id=KEY["accessKeyId"], aws_secret_access_key=KEY["secretAccessKey"])
     with seaweedfs.serving("bucket", KEY["accessKeyId"], KEY["secretAccessKey"]):
         ctl("secret set bucket --file -", json.dumps(KEY))
-        setting = f"registry set --repair-after 2s --bucket-secret bucket --bucket http://{address}"
+        setting = f"registry update --repair-after 2s --bucket-secret bucket --bucket http://{address}"
         oci.refused(f"{setting}/{seaweedfs.MISSING_BUCKET}", "cannot be used")
         for name in "images", "other":
             s3.create_bucket(Bucket=name)
@@ -46,7 +46,7 @@ def move():
         oci.once(f"{ADDRESS}/app:after")
         oci.refused(f"{setting}/other", "no other bucket")
         ctl("repository delete-image app:before")
-        ctl("registry set --grace-period 2s")
+        ctl("registry update --grace-period 2s")
         eventually("the collection", lambda: not has(before))
         registry.pull("app", "after")
         back_up(s3, address)

@@ -46,7 +46,7 @@ def scans():
     ctl("image scan shop:new --fail-on low")
 
     once(f"{ADDRESS}/shop:old")
-    ctl("registry set --refuse-findings critical")
+    ctl("registry update --refuse-findings critical")
     once(f"{ADDRESS}/shop:old", "1 CRITICAL")
     once(f"{ADDRESS}/shop:bare")
     oci.register("shop", f"{ADDRESS}/shop:new")

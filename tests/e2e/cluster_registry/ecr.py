@@ -67,9 +67,9 @@ def immutability(name, of):
 
     ecr.put_image_tag_mutability(**of, imageTagMutability="IMMUTABLE")
     assert not moves("dev-1")
-    ctl(f"repository set {name} --immutable --except dev-*")
+    ctl(f"repository update {name} --immutable --except dev-*")
     assert moves("dev-1") and not moves("1")
-    ctl(f"repository set {name} --immutable=false --except v*")
+    ctl(f"repository update {name} --immutable=false --except v*")
     assert moves("1") and not moves("v1")
 
 
@@ -86,7 +86,7 @@ def deletion(name, of):
     assert b"task definition deletion:1" in registry.ask((403, "DENIED"), "DELETE", f"{name}/manifests/used").body
     refused("RepositoryNotEmptyException", ecr.delete_repository, **of)
     oci.refused(f"repository delete {name} --force", "task definition deletion:1")
-    oci.refused("registry set --remove-address 127.0.0.1:7480", "Task definition deletion:1")
+    oci.refused("registry update --remove-address 127.0.0.1:7480", "Task definition deletion:1")
     ctl("task-definition deregister deletion:1")
     assert not delete(imageTag="used")
     ctl(f"repository delete-image {name}@{child['digest'][:19]}")
@@ -129,7 +129,7 @@ def lifecycle(name, of):
     rule = {"rulePriority": 1, "selection": {"tagStatus": "any", "countType": "imageCountMoreThan", "countNumber": "1"}, "action": {"type": "expire"}}
     refused("InvalidParameterException", ecr.put_lifecycle_policy, **of, lifecyclePolicyText=json.dumps({"rules": [rule, rule]}))
     ecr.put_lifecycle_policy(**of, lifecyclePolicyText=json.dumps({"rules": [rule]}))
-    ctl("registry set --grace-period 1s")
+    ctl("registry update --grace-period 1s")
     eventually("the end of old images", lambda: tags(of) == ["1", "4"] and not oci.files(digest(b"3")))
     registry.pull(name, "1")
 

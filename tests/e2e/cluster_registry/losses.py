@@ -68,8 +68,8 @@ def kill_while_it_copies(number, pid):
     others.ask(404, "GET", "app/manifests/cut")
     assert others.push("app", "cut", content)["digest"] == others.pull("app", "cut")
     assert len(files(before, servers)) == 1
-    oci.refused(f"server remove {1 if files(before, SERVERS[:1]) else 2}", "has the only copy")
-    ctl("registry set --repair-after 4s")
+    oci.refused(f"server delete {1 if files(before, SERVERS[:1]) else 2}", "has the only copy")
+    ctl("registry update --repair-after 4s")
     eventually("a warning", lambda: "one copy only" in ctl("status"))
     eventually("new copies", lambda: len(files(before, servers)) == 2 and "Registry" not in ctl("status"))
 
@@ -100,7 +100,7 @@ def collect_under_load():
     Registry().push("busy", "used", b"base", b"in use")
     oci.register("busy", f"{oci.ADDRESS}/busy:used")
     Registry().push("busy", "latest", b"base", b"0")
-    ctl("registry set --grace-period 4s")
+    ctl("registry update --grace-period 4s")
 
     def push():
         registry, pushed, again, deadline = Registry(), [], 0, time.monotonic() + 120

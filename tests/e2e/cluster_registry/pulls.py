@@ -77,7 +77,7 @@ def cache():
     upstream = Upstream(user=None)
     settings = {"version": 0.1, "log": {"level": "error"}, "storage": {"filesystem": {"rootdirectory": "upstream"}}, "http": {"addr": "127.0.0.1:5000"}}
     pathlib.Path("upstream.yml").write_text(json.dumps(settings))
-    ctl("registry add-cache hub http://127.0.0.1:5000")
+    ctl("registry create-cache hub http://127.0.0.1:5000")
     oci.register("box", "127.0.0.1:5000/tools/box:1", "/busybox", "cat", "/version")
     with oci.serving("http://127.0.0.1:5000/v2/", "upstream.log", "docker-registry", "serve", "upstream.yml"):
         publish(b"first\n")

@@ -129,7 +129,7 @@ def main(image):
     Path(".aws").mkdir()
     Path(".aws/credentials").write_text(f"[default]\naws_access_key_id = {key['AccessKeyId']}\naws_secret_access_key = {key['SecretAccessKey']}\n")
     agent = cluster.agent(f"--endpoint {cluster.ENDPOINT}")
-    balancer = cluster.running(f"ctl lb run --data-dir lb --endpoint {cluster.ENDPOINT}", lambda log: "routing table" in log)
+    balancer = cluster.running(f"ctl load-balancer run --data-dir lb --endpoint {cluster.ENDPOINT}", lambda log: "routing table" in log)
     try:
         with database() as sql, cluster.server(), agent, balancer:
             ctl(f"image import {image} --data-dir agent")

@@ -63,7 +63,7 @@ async fn the_leader_is_removed_from_the_host_of_another_server() -> anyhow::Resu
     let leads = members.iter().find(|member| member.leader == Some(true));
     let id = leads.and_then(|member| member.id).unwrap_or_default();
     let other = (leader + 1) % SERVERS.len();
-    let remove = ["server", "remove", &id.to_string()];
+    let remove = ["server", "delete", &id.to_string()];
     hosts.host(other).ctl(&remove, "")?;
     // The removed server may not know that it was removed.
     let client = hosts.client_of(other)?;

@@ -62,7 +62,7 @@ async fn only_the_task_with_a_tunnel_in_the_predecessor_waits_for_its_end() -> a
     // Keep the deregistration delay from expiring during the test.
     let longer = [
         "target-group",
-        "modify",
+        "update",
         WEB,
         "--deregistration-delay",
         "3600",

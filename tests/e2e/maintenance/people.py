@@ -20,7 +20,7 @@ def person(name):
 
 
 def add(name, flags):
-    ctl(f"join --server {SERVER}", ctl(f"operator add {name} {flags}"), **person(name))
+    ctl(f"join --server {SERVER}", ctl(f"operator create {name} {flags}"), **person(name))
     return person(name)
 
 
@@ -69,7 +69,7 @@ def the_same_policies_hold_by_aws(operator):
     assert (code("prod"), code("default")) == ("done", "AccessDeniedException")
     following = subprocess.Popen([CTL, "events", "-f", "--cluster", "prod"], env=os.environ | operator, stdout=subprocess.PIPE)
     following.stdout.readline()
-    ctl("operator remove otto")
+    ctl("operator delete otto")
     assert following.wait(30) != 0
     assert code("prod") == "UnrecognizedClientException"
     # The name is given again, and the old certificate stays out.
@@ -78,7 +78,7 @@ def the_same_policies_hold_by_aws(operator):
 
     ctl(f"join --server {SERVER} --name bob", ctl("token create --role operator"), **person("bob"))
     ctl("cluster create bobs", **person("bob"))
-    ctl("operator remove bob")
+    ctl("operator delete bob")
     refused("cluster list", "is revoked", **person("bob"))
 
 
@@ -194,7 +194,7 @@ openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", "key.pem", "
         "-addext", "subjectAltName=DNS:localhost", "-addext", "basicConstraints=critical,CA:FALSE")
 os.environ.update(HOME=os.getcwd(), ISSUER=os.getcwd(), SSL_CERT_FILE=os.path.abspath("certificate.pem"),
                   ROADSTEAD_ENDPOINT=f"unix:{os.getcwd()}/server/server.sock")
-ctl("controlplane init --address 127.0.0.1 --data-dir server")
+ctl("server init --address 127.0.0.1 --data-dir server")
 syslog = socket.create_server(("127.0.0.1", 6514), backlog=1024)
 syslog.settimeout(60)
 with running("controlplane --data-dir server --aws-bind 0.0.0.0:7480 --audit-url syslog+tcp://127.0.0.1:6514"):

@@ -57,7 +57,7 @@ async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()>
     fs::set_permissions(&broken, fs::Permissions::from_mode(0o755))?;
     let upgrade = |binary: &Path, max_wait: u32| {
         format!(
-            "upgrade --binary {} --settle 1s --patience {max_wait}s",
+            "upgrade --binary {} --settle 1s --timeout {max_wait}s",
             binary.display()
         )
     };

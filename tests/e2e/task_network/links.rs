@@ -63,14 +63,14 @@ async fn hosts_find_a_way_or_say_why_there_is_none() -> anyhow::Result<()> {
     shop.expect(WEB, &through_web, web_host).await?;
 
     drop_before_db(&shop, "udp dport 4790 meta length > 1400")?;
-    shop.ctl("network set --vxlan-port 4790")?;
+    shop.ctl("network update --vxlan-port 4790")?;
     shop.links_become("VXLAN", 1350).await?;
     shop.expect(WEB, &through_web, web).await?;
     shop.check(&["web", "db"]).await?;
     carries_full_packets(&shop).await?;
     assert_eq!(shop.network()?.problems, [""; 0]);
 
-    shop.ctl("network set --mode wireguard")?;
+    shop.ctl("network update --mode wireguard")?;
     shop.links_become("WireGuard", 1420).await?;
     shop.expect(WEB, &through_web, web).await?;
     shop.check(&["web", "db"]).await?;
@@ -99,7 +99,7 @@ async fn links_follow_a_smaller_mtu_and_pass_nat_and_outlive_the_agent() -> anyh
         "table ip router { chain out { type nat hook postrouting priority 100; udp sport 51820 masquerade to :40000-40100; };
         chain in { type filter hook input priority 0; udp dport 51820 ct state new drop; }; }",
     )?;
-    shop.ctl("network set --mode wireguard")?;
+    shop.ctl("network update --mode wireguard")?;
     shop.links_become("WireGuard", 1320).await?;
     shop.expect(WEB, &through_web, web).await?;
     assert!(

@@ -14,7 +14,7 @@ use super::shop::{DB, DEADLINE, Shop, WEB, address};
 
 async fn five_agents(tasks: u32) -> anyhow::Result<Shop> {
     let shop = Shop::new(&[0, 1, 2], &[0, 1, 2, WEB, DB]).await?;
-    shop.ctl("network set --mode vxlan")?;
+    shop.ctl("network update --mode vxlan")?;
     shop.links_become("VXLAN", 1450).await?;
     let everywhere = json!({"desiredCount": tasks, "placementConstraints": [], "availabilityZoneRebalancing": "DISABLED"});
     shop.create("db", "awsvpc", DB, everywhere).await?;

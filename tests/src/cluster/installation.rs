@@ -72,7 +72,7 @@ impl Installation {
             .with_context(|| format!("cannot run {}", self.ctl.display()))
     }
 
-    /// Runs a command that acts on the agent's own containerd, such as `agent remove`.
+    /// Runs a command that acts on the agent's own containerd, such as `agent delete`.
     pub(super) fn on_agent(&self, command: &[&str]) -> anyhow::Result<()> {
         let data = self.data("agent");
         let whole = [command, &["--data-dir", &data, "--name", &self.name]].concat();
@@ -91,7 +91,7 @@ impl Installation {
     /// Removes the agent's resources and the directory.
     pub(super) fn remove(&self) -> anyhow::Result<()> {
         if fs::exists(self.data("agent"))? {
-            self.on_agent(&["agent", "remove", "--with-volumes"])?;
+            self.on_agent(&["agent", "delete", "--with-volumes"])?;
         }
         fs::remove_dir_all(&self.directory)
             .with_context(|| format!("cannot remove {}", self.directory.display()))

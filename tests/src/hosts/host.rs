@@ -105,7 +105,7 @@ impl Host {
     pub(super) fn start_first_server(&mut self) -> anyhow::Result<()> {
         let (address, data) = (self.address.to_string(), self.data("controlplane"));
         let place = ["--address", address.as_str(), "--data-dir", data.as_str()];
-        self.ctl(&[["controlplane", "init"].as_slice(), &place].concat(), "")?;
+        self.ctl(&[["server", "init"].as_slice(), &place].concat(), "")?;
         self.start_server()
     }
 
@@ -133,7 +133,7 @@ impl Host {
     /// Fails if `ctl server join` does.
     pub fn join_as_server(&mut self, to: &Endpoint, token: &Token) -> anyhow::Result<()> {
         let address = self.address.to_string();
-        self.join("controlplane", to, token, &["--address", &address])?;
+        self.join(Role::Server, to, token, &["--address", &address])?;
         self.start_server()
     }
 
@@ -143,7 +143,7 @@ impl Host {
         token: &Token,
         more: &[&str],
     ) -> anyhow::Result<()> {
-        self.join("agent", to, token, &[])?;
+        self.join(Role::Agent, to, token, &[])?;
         let (name, address) = (self.namespace.clone(), self.address.to_string());
         let flags = ["--name", name.as_str(), "--address", address.as_str()];
         self.start(Role::Agent, "agent", &[&flags, more].concat())
@@ -155,7 +155,7 @@ impl Host {
         token: &Token,
         flags: &[&str],
     ) -> anyhow::Result<()> {
-        self.join("lb", to, token, &[])?;
+        self.join(Role::LoadBalancer, to, token, &[])?;
         self.start(Role::LoadBalancer, "lb", flags)
     }
 
@@ -270,7 +270,7 @@ impl Host {
         self.unmount_disk()?;
         let data = self.data("agent");
         if fs::exists(&data)? {
-            let remove = ["agent", "remove", "--with-volumes", "--data-dir", &data];
+            let remove = ["agent", "delete", "--with-volumes", "--data-dir", &data];
             self.ctl(&remove, "")?;
         }
         self.unmount_shared_disk()
@@ -317,12 +317,18 @@ impl Host {
 
     fn join(
         &self,
-        command: &str,
+        role: Role,
         to: &Endpoint,
         token: &Token,
         more: &[&str],
     ) -> anyhow::Result<()> {
-        let (to, data) = (to.to_string(), self.data(command));
+        let (command, directory) = match role {
+            Role::Server => ("server", "controlplane"),
+            Role::Agent => ("agent", "agent"),
+            Role::LoadBalancer => ("load-balancer", "lb"),
+        };
+        let to = to.to_string();
+        let data = self.data(directory);
         let arguments = [command, "join", "--server", &to, "--data-dir", &data];
         self.ctl(&[arguments.as_slice(), more].concat(), &token.to_string())?;
         Ok(())

@@ -11,7 +11,7 @@ ctl task-definition register - <<'JSON'
 JSON
 ctl service create db --task-definition db --daemon
 for mode in wireguard:WireGuard vxlan:VXLAN auto:routes; do
-    ctl network set --mode "${mode%:*}" >/dev/null
+    ctl network update --mode "${mode%:*}" >/dev/null
     await 300 "links by ${mode#*:}" has_links "${mode#*:}"
     await 300 "an answer from each machine" each_task_reaches_each
     ctl network describe

@@ -20,10 +20,10 @@ done
 await 300 "all roles" all_are_well
 
 say "People come and go, and the authority is rotated"
-ctl operator add vera --role viewer | on s2 env HOME=/tmp ctl join --server "https://${address[s1]}:7443"
+ctl operator create vera --role viewer | on s2 env HOME=/tmp ctl join --server "https://${address[s1]}:7443"
 says web on s2 env HOME=/tmp ctl service list
 refuses 1 "is not authorized" on s2 env HOME=/tmp ctl service delete web
-ctl operator remove vera
+ctl operator delete vera
 refuses 1 "is revoked" on s2 env HOME=/tmp ctl service list
 says ecs:DeleteService ctl audit --who vera
 ctl authority rotate
