@@ -1,12 +1,12 @@
 //! Checks every example in docs/guides/load-balancer.md and the pages that it links to.
 
-use std::net::TcpListener;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::ensure;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
+use roadstead_tests::web::free_port;
 use roadstead_tests::{Cluster, eventually};
 
 use crate::manual::{Example, examples, files, is_as_told, run};
@@ -75,11 +75,8 @@ fn on_free_ports(guide: &str) -> anyhow::Result<String> {
     for (number, told) in PORTS.iter().enumerate() {
         changed = changed.replace(told, &mark(number));
     }
-    // Bind them all at once so that the ports are distinct.
-    let listeners = PORTS.map(|_| TcpListener::bind("127.0.0.1:0"));
-    for (number, listener) in listeners.into_iter().enumerate() {
-        let free = listener?.local_addr()?.port().to_string();
-        changed = changed.replace(&mark(number), &free);
+    for number in 0..PORTS.len() {
+        changed = changed.replace(&mark(number), &free_port()?.to_string());
     }
     Ok(changed)
 }

@@ -17,7 +17,7 @@ use roadstead_client::proto::ecs::{ContainerInstance, CreateClusterRequest};
 
 use self::installation::Installation;
 use crate::image::Image;
-use crate::leftovers::{leftovers, processes};
+use crate::leftovers::{self, processes};
 use crate::{Client, Process, binaries, eventually, sample};
 
 const START_DEADLINE: Duration = Duration::from_secs(30);
@@ -248,8 +248,7 @@ impl Cluster {
             ensure!(status.success(), "{role:?} ended with {status}");
         }
         self.installation.remove()?;
-        let left = leftovers(&self.installation.name)?;
-        ensure!(left.is_empty(), "left on the machine:\n{}", left.join("\n"));
+        leftovers::wait_for_none(&self.installation.name).await?;
         self.finished = true;
         Ok(())
     }

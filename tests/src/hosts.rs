@@ -13,7 +13,7 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::Context;
 use roadstead_client::join::{self, Applicant, Token};
 use roadstead_client::{Credentials, DEFAULT_PORT, Endpoint};
 
@@ -22,8 +22,7 @@ pub use self::host::Host;
 use self::network::Network;
 use crate::client::Client;
 use crate::cluster::Role;
-use crate::leftovers::leftovers;
-use crate::{binaries, eventually, sample};
+use crate::{binaries, eventually, leftovers, sample};
 
 const START_DEADLINE: Duration = Duration::from_secs(60);
 const CLUSTER: &str = "default";
@@ -51,7 +50,7 @@ impl Hosts {
     pub fn new(count: u8) -> anyhow::Result<Self> {
         binaries::require_isolation();
         let name = format!("{PREFIX}{:07}", std::process::id());
-        let directory = crate::leftovers::parent_directory().join(&name);
+        let directory = leftovers::parent_directory().join(&name);
         fs::create_dir(&directory)
             .with_context(|| format!("cannot create {}", directory.display()))?;
         let network = Network::new(&name)?;
@@ -281,9 +280,7 @@ impl Hosts {
         self.finished = true;
         let name = self.name.clone();
         drop(self);
-        let left = leftovers(&name)?;
-        ensure!(left.is_empty(), "left on the machine:\n{}", left.join("\n"));
-        Ok(())
+        leftovers::wait_for_none(&name).await
     }
 
     fn servers(&self) -> Vec<Endpoint> {

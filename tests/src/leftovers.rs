@@ -3,10 +3,25 @@
 use std::ffi::OsStr;
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
+
+use crate::eventually;
 
 const MAX_CGROUP_DEPTH: usize = 4;
+const CLEAN_UP_DEADLINE: Duration = Duration::from_secs(20);
+
+/// Waits until [`leftovers`] finds nothing. A killed process exits, and the kernel deletes a namespace's links, a moment after the call
+/// that asked for it has returned.
+pub(crate) async fn wait_for_none(name: &str) -> anyhow::Result<()> {
+    eventually(CLEAN_UP_DEADLINE, "a clean machine", async || {
+        let left = leftovers(name)?;
+        ensure!(left.is_empty(), "left on the machine:\n{}", left.join("\n"));
+        Ok(Some(()))
+    })
+    .await
+}
 
 /// Returns one line for each process, mount, network link, firewall table, cgroup and socket directory whose name
 /// contains the agent's `name`.

@@ -190,11 +190,17 @@ impl Process {
             .filter(|argument| !argument.to_string_lossy().starts_with("--net="))
             .map(|argument| argument.to_string_lossy())
             .collect();
-        let found = processes(&line.join(" "))?;
-        let [successor] = found.as_slice() else {
-            bail!("{} has no successor, or several: {found:?}", self.name);
-        };
-        self.life = Some(ProcessHandle::Adopted(successor.pid.try_into()?));
+
+        // After several handovers in a row, a predecessor may still be exiting.
+        let what = format!("the only successor of {}", self.name);
+        let successor = eventually(HANDOVER_DEADLINE, &what, async || {
+            match processes(&line.join(" "))?.as_slice() {
+                [successor] => Ok(Some(successor.pid)),
+                found => bail!("the candidates are {found:?}"),
+            }
+        })
+        .await?;
+        self.life = Some(ProcessHandle::Adopted(successor.try_into()?));
         Ok(())
     }
 

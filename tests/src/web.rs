@@ -1,6 +1,7 @@
 //! The sample service behind a listener, which most tests deploy.
 
 use std::net::{Ipv4Addr, TcpListener};
+use std::sync::atomic::{AtomicU16, Ordering};
 
 use anyhow::Context;
 use roadstead_client::proto::ecs::{
@@ -164,10 +165,15 @@ async fn listen(client: &Client, port: u16) -> anyhow::Result<String> {
     target_group.context("the target group has no ARN")
 }
 
-/// Returns a port that is currently unused.
+/// Returns an unused port that no earlier call has returned. It is below the ephemeral range, so that no other socket of the test's
+/// network can take it before its listener opens.
 ///
 /// # Errors
 /// Fails if no port is available.
 pub fn free_port() -> anyhow::Result<u16> {
-    Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?.port())
+    static NEXT: AtomicU16 = AtomicU16::new(21_000);
+    std::iter::repeat_with(|| NEXT.fetch_add(1, Ordering::Relaxed))
+        .take_while(|port| *port < 32_000)
+        .find(|port| TcpListener::bind((Ipv4Addr::UNSPECIFIED, *port)).is_ok())
+        .context("no port is free")
 }

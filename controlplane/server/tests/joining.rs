@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
 use std::collections::BTreeSet;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use roadstead_client::join::{Applicant, Joined, Token, join};
@@ -29,6 +29,7 @@ use roadstead_proto::raft::raft_client::RaftClient;
 use roadstead_proto::raft::{AddMemberRequest, ReadIndexRequest};
 use roadstead_server::{Config, Remote, run};
 use tempfile::TempDir;
+use tokio::net::TcpSocket;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::transport::{Certificate, Channel, ClientTlsConfig};
 use tonic::{Code, Status};
@@ -41,6 +42,8 @@ const NODE: &str = "fedcba9876543210fedcba9876543210";
 struct Server {
     endpoint: Endpoint,
     local: ControlPlane,
+    /// Keeps other tests from taking the port before the server listens on it.
+    _reservation: TcpSocket,
     _stop: DropGuard,
     _directory: TempDir,
 }
@@ -48,11 +51,10 @@ struct Server {
 impl Server {
     async fn start() -> Self {
         let directory = tempfile::Builder::new().prefix("rs-").tempdir().unwrap();
-        let port = TcpListener::bind("127.0.0.1:0")
-            .unwrap()
-            .local_addr()
-            .unwrap()
-            .port();
+        let reservation = TcpSocket::new_v4().unwrap();
+        reservation.set_reuseaddr(true).unwrap();
+        reservation.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let port = reservation.local_addr().unwrap().port();
         let endpoint: Endpoint = format!("https://127.0.0.1:{port}").parse().unwrap();
         let socket = directory.path().join("s");
         let mut config = Config::new(1, directory.path().join("data"), socket.clone());
@@ -67,6 +69,7 @@ impl Server {
         let server = Self {
             endpoint,
             local: ControlPlane::new(vec![Endpoint::Unix(socket)]),
+            _reservation: reservation,
             _stop: stop.drop_guard(),
             _directory: directory,
         };

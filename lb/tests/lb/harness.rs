@@ -203,12 +203,24 @@ pub(crate) fn config(data_dir: &std::path::Path) -> Config {
 }
 
 /// Returns an unused address. The port is below the ephemeral range, so that an outgoing connection cannot take it
-/// while a load balancer restarts.
+/// while a load balancer restarts. No other test gets it until this test's thread ends, even if nothing listens on it.
 pub(crate) fn free_address() -> SocketAddr {
+    use std::cell::RefCell;
+    use std::os::linux::net::SocketAddrExt as _;
+    use std::os::unix::net::{SocketAddr as UnixAddress, UnixDatagram};
+
+    thread_local! {
+        /// Abstract Unix sockets, which serve as locks between the tests' processes.
+        static CLAIMS: RefCell<Vec<UnixDatagram>> = const { RefCell::new(Vec::new()) };
+    }
+
     loop {
         let port = rand::random_range(20_000..32_000);
-        let socket = std::net::TcpListener::bind(("127.0.0.1", port));
-        if let Ok(socket) = socket {
+        let name = UnixAddress::from_abstract_name(format!("roadstead-test-port-{port}")).unwrap();
+        if let Ok(claim) = UnixDatagram::bind_addr(&name)
+            && let Ok(socket) = std::net::TcpListener::bind(("127.0.0.1", port))
+        {
+            CLAIMS.with_borrow_mut(|claims| claims.push(claim));
             return socket.local_addr().unwrap();
         }
     }

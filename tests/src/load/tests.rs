@@ -80,12 +80,10 @@ async fn a_closed_idle_connection_is_never_hidden_by_a_second_attempt() {
 
 #[tokio::test]
 async fn nobody_listening_and_nobody_answering_are_failures() {
-    let closed = TcpListener::bind("127.0.0.1:0")
-        .await
-        .unwrap()
-        .local_addr()
-        .unwrap();
-    let report = counts_after(5, one_connection(closed)).await;
+    // A socket that does not listen keeps other tests from taking the port.
+    let closed = tokio::net::TcpSocket::new_v4().unwrap();
+    closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let report = counts_after(5, one_connection(closed.local_addr().unwrap())).await;
     assert_eq!(report.failures["connect"], report.requests, "{report}");
 
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
