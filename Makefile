@@ -75,23 +75,16 @@ test-e2e:
 	CARGO_INCREMENTAL=1 ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run --locked --workspace --test e2e --test-threads 1 \
 	    --run-ignored all -E "not $$(tests/tools/long-tests.sh)" $(TEST)
 
-# What takes minutes by itself: thousands of random histories of a cluster, each time others, an upgrade from the last release
-# and back, services by AWS's other clients, Terraform where there is one, and whatever else has a mark. It uses what
-# `make test` has built, and goes on after a failure. The releases are built first, unless ROADSTEAD_RELEASED_CTL (0.1.0),
-# ROADSTEAD_CTL_0_2_0, ROADSTEAD_CTL_0_3_0 and ROADSTEAD_CTL_0_4_0 name their `ctl`.
+# The slow tests: thousands of random histories, an upgrade from the last release, AWS's other clients, Terraform and more. It continues
+# after a failure. The last release is built first, unless ROADSTEAD_RELEASED_CTL names its `ctl`.
 long := $(cargo) nextest run --workspace --locked --test-threads $$((2 * $$(nproc))) --profile long $(if $(PART),--partition hash:$(PART) --no-tests warn)
-ROADSTEAD_RELEASED_CTL ?= $$(tests/tools/released.sh d64d75d)
-ROADSTEAD_CTL_0_2_0 ?= $$(tests/tools/released.sh 4255e49)
-ROADSTEAD_CTL_0_3_0 ?= $$(tests/tools/released.sh 4f0f6ea)
-ROADSTEAD_CTL_0_4_0 ?= $$(tests/tools/released.sh 2e0c941 $(release-build))
+ROADSTEAD_RELEASED_CTL ?= $$(tests/tools/released.sh 67f2570 $(release-build))
 test-long:
 	@tests/tools/preflight.sh $@
 	tests/setup.sh build run test long applications release
 	$(build-tests) --tests
-	first="$(ROADSTEAD_RELEASED_CTL)" && second="$(ROADSTEAD_CTL_0_2_0)" && third="$(ROADSTEAD_CTL_0_3_0)" && \
-	    fourth="$(ROADSTEAD_CTL_0_4_0)" || exit; status=0; \
-	ROADSTEAD_CTL="$(binaries)/ctl" ROADSTEAD_RELEASED_CTL="$$first" ROADSTEAD_CTL_0_2_0="$$second" ROADSTEAD_CTL_0_3_0="$$third" \
-	    ROADSTEAD_CTL_0_4_0="$$fourth" \
+	released="$(ROADSTEAD_RELEASED_CTL)" || exit; status=0; \
+	ROADSTEAD_CTL="$(binaries)/ctl" ROADSTEAD_RELEASED_CTL="$$released" \
 	    $(long) --run-ignored only -E "($$(tests/tools/skipped.sh)) & $$(tests/tools/long-tests.sh)" || status=$$?; \
 	PROPTEST_CASES=1024 $(long) -E 'package(roadstead-core) & test(/^properties::/)' || status=$$?; \
 	exit $$status
@@ -104,7 +97,7 @@ test-faults:
 	@tests/tools/preflight.sh $@
 	tests/setup.sh build run test $(if $(POSTGRES),long)
 	$(build-tests) --test faults
-	$(if $(CTL),,released="$(ROADSTEAD_CTL_0_4_0)" &&) ROADSTEAD_CTL="$(abspath $(or $(CTL),$(binaries)/ctl))" ROADSTEAD_CTL_0_4_0="$${released-}" \
+	$(if $(CTL),,released="$(ROADSTEAD_RELEASED_CTL)" &&) ROADSTEAD_CTL="$(abspath $(or $(CTL),$(binaries)/ctl))" ROADSTEAD_RELEASED_CTL="$${released-}" \
 	    $(cargo) nextest run --workspace --locked --profile long --test faults --run-ignored only --no-capture
 
 # Rollouts of real applications, with failures counted at their clients: tests/e2e/applications. TEST, WAYS and SCENARIOS select a part,
@@ -219,7 +212,7 @@ test-vagrant: release-build := --optimised
 test-vagrant:
 	tests/setup.sh build vagrant
 	$(MAKE) build-optimised
-	$(if $(UPGRADE),released="$(ROADSTEAD_CTL_0_4_0)" && UPGRADE_FROM="$$(realpath "$$released")") tests/vagrant/run.sh "$(optimised)"
+	$(if $(UPGRADE),released="$(ROADSTEAD_RELEASED_CTL)" && UPGRADE_FROM="$$(realpath "$$released")") tests/vagrant/run.sh "$(optimised)"
 
 # Every page of the console at three widths, from its tests, and the pictures of the docs.
 screenshots:

@@ -53,7 +53,7 @@ main() {
         esac
         shift 2
     done
-    case $version in *[!0-9A-Za-z.-]*) fail "expected a version, such as 0.4.0" ;; esac
+    case $version in *[!0-9A-Za-z.-]*) fail "expected a version, such as 0.6.0" ;; esac
     for tool in curl openssl tar; do
         command -v $tool >/dev/null || fail "$tool is missing; install it first"
     done

@@ -125,7 +125,11 @@ const REFUSED: &[Case] = &[
         1,
         "taskRole: no such field",
     ),
-    ("registry update --address https://example.com", 1, "HOST:PORT"),
+    (
+        "registry update --address https://example.com",
+        1,
+        "HOST:PORT",
+    ),
     ("registry update --refuse-findings bad", 1, "critical"),
     (
         "registry create-cache hub hub.example --secret nothing",

@@ -1,6 +1,5 @@
 //! Long-term operation of a cluster: certificates, users, backups, recovery, upgrades and drills.
 
-mod agent_rollback;
 mod backups;
 mod certificates;
 mod copies;

@@ -98,12 +98,6 @@ async fn all_views_agree_about_a_crashing_or_closed_task() -> anyhow::Result<()>
 }
 
 #[tokio::test]
-#[ignore = "needs the released binaries: `make test-long`"]
-async fn a_project_of_an_older_client_is_adopted() -> anyhow::Result<()> {
-    run("adoption", 1, &[]).await
-}
-
-#[tokio::test]
 #[ignore = "needs root: `make test`"]
 async fn a_service_that_does_not_start_names_its_cause() -> anyhow::Result<()> {
     run("causes", 1, &[]).await

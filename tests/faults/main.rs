@@ -64,7 +64,7 @@ impl Options {
                     .context("MINUTES")?,
             ),
             restarts_roles,
-            upgrades_from: variable("ROADSTEAD_CTL_0_4_0")
+            upgrades_from: variable("ROADSTEAD_RELEASED_CTL")
                 .filter(|_| restarts_roles && !runs_postgres && seed % 3 == 0)
                 .map(PathBuf::from),
         })

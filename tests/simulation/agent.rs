@@ -187,8 +187,8 @@ fn register(world: &World, number: usize) -> Register {
         cpu_units: machine.cpu_units,
         memory_mib: machine.memory_mib,
         volume_copies: machine.volumes.roles(),
-        // The first host stands for an older agent.
-        known_tasks: (number > 0).then(|| KnownTasks::from_tasks(&machine.last_set)),
+        known_tasks: Some(KnownTasks::from_tasks(&machine.last_set)),
+        takes_fixed_names: true,
         ..Register::default()
     }
 }

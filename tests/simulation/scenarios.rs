@@ -101,7 +101,6 @@ async fn step_the_clock(world: &Arc<World>, random: &mut Random, user: &mut User
         let conditions = Conditions {
             now: world.now(),
             outage: &|_| Duration::MAX,
-            has_format_13: true,
         };
         let commands = volumes::start_due_jobs(&world.state(), &conditions, &mut || {
             random.between(1 << 63, u64::MAX)

@@ -1,10 +1,7 @@
 #!/bin/bash
 # Builds the `ctl` of a release for the upgrade tests, and prints its path. The commit must be in this clone's history.
 #
-#   tests/tools/released.sh d64d75d     release 0.1.0
-#   tests/tools/released.sh 4255e49     release 0.2.0
-#   tests/tools/released.sh 4f0f6ea     release 0.3.0
-#   tests/tools/released.sh 2e0c941     release 0.4.0
+#   tests/tools/released.sh 67f2570     release 0.5.0
 #
 # With --optimised after the commit, it builds a static, optimised binary as in a package, which can install itself on other hosts.
 set -euo pipefail

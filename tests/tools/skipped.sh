@@ -24,10 +24,12 @@ fi
 if [ -z "${CI-}" ] || ! command -v micromamba >/dev/null; then
     "$tools/docker-compose.sh" version >/dev/null 2>&1 || skip as_in_docker_compose "install Docker Compose 5.5 or later, or micromamba"
     if ! "$tools/has-crun.sh"; then
-        for name in oci_runtimes:: start_cost:: agent_rollback::; do
+        for name in oci_runtimes:: start_cost::; do
             skip $name "install crun 1.21 or later, or micromamba"
         done
     fi
 fi
+
+[ -n "${ROADSTEAD_UNSUPPORTED_CTL-}" ] || skip an_unsupported_release "set ROADSTEAD_UNSUPPORTED_CTL to the ctl of 0.4.0"
 
 echo "$filter"

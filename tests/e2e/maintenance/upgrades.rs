@@ -1,21 +1,23 @@
-//! `ctl upgrade` under load, and compatibility with earlier releases.
+//! `ctl upgrade` under load, from this version and from the last release.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use roadstead_client::proto::elb;
 use roadstead_tests::cluster::Role;
 use roadstead_tests::web::WEB;
-use roadstead_tests::{Client, Hosts, Process, binaries, eventually};
+use roadstead_tests::{Host, Hosts, Process, binaries, eventually};
 
 use super::story::{
-    AGENTS, DEADLINE, SERVERS, assert_none_failed, ctl, json, refused, tasks, under_load,
-    until_healthy,
+    DEADLINE, SERVERS, assert_none_failed, ctl, json, refused, tasks, under_load, until_healthy,
 };
 
-const URL: &str = "http://127.0.0.1:9/made-up-token";
+/// The variable that names the `ctl` of the last release.
+const LAST_RELEASE: &str = "ROADSTEAD_RELEASED_CTL";
+/// The variable that names the `ctl` of an earlier release, which must be rejected.
+const UNSUPPORTED_RELEASE: &str = "ROADSTEAD_UNSUPPORTED_CTL";
+const FIRST_STEP: &str = "0.5.0 first";
 
 /// The roles that `ctl upgrade` upgrades in these tests, each with its host.
 const ROLES: [(usize, Role); 5] = [
@@ -41,10 +43,7 @@ fn programs(hosts: &mut Hosts, roles: &[(usize, Role)]) -> anyhow::Result<Vec<Pa
 #[ignore = "needs root: `make test`"]
 async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()> {
     Process::expect_handovers()?;
-    let mut hosts = Hosts::new(4)?;
-    hosts.start_control_plane(&SERVERS).await?;
-    hosts.start_agent(3).await?;
-    hosts.start_load_balancer(0).await?;
+    let mut hosts = start_roles(&binaries::ctl()).await?;
     let load = under_load(&hosts).await?;
     let (before, installed) = (tasks(&hosts[0])?, programs(&mut hosts, &ROLES)?);
     let [new, broken] = ["new", "broken"].map(|name| hosts[0].data_directory(name));
@@ -129,62 +128,6 @@ async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()>
     hosts.finish().await
 }
 
-#[tokio::test]
-#[ignore = "needs release 0.1.0: `make test-long`"]
-async fn this_version_and_release_0_1_0_work_side_by_side() -> anyhow::Result<()> {
-    let released = PathBuf::from(
-        std::env::var_os("ROADSTEAD_RELEASED_CTL").context("ROADSTEAD_RELEASED_CTL is not set")?,
-    );
-    let mut hosts = Hosts::new(5)?;
-    for host in [0, 1, 2, AGENTS[0]] {
-        hosts.host(host).program.clone_from(&released);
-        hosts.host(host).server_flags.clear();
-    }
-    hosts.start_control_plane(&SERVERS).await?;
-    // First a new agent connects to old servers. Later an old agent and an old load balancer connect to new servers.
-    for host in AGENTS {
-        hosts.start_agent(host).await?;
-    }
-    hosts.start_load_balancer(0).await?;
-    let load = under_load(&hosts).await?;
-    for host in [2, 1, 0] {
-        hosts.host(host).role(Role::Server)?.terminate().await?;
-        hosts.host(host).program = binaries::ctl();
-        hosts.host(host).start_server()?;
-        eventually(DEADLINE, "the new server", async || {
-            ctl(&hosts[host], "cluster list").map(Some)
-        })
-        .await?;
-        // This uses the old `ctl` until host 0 is upgraded.
-        ctl(
-            &hosts[0],
-            &format!("service update {WEB} --force-new-deployment"),
-        )?;
-        if host > 0 {
-            let said = refused(&hosts[host], "operator grant alice --role viewer")?;
-            assert!(
-                said.contains("runs an older version, which does not know User"),
-                "{said}"
-            );
-        }
-    }
-    eventually(DEADLINE, "what only new servers know", async || {
-        ctl(&hosts[2], "operator grant alice --role viewer").map(Some)
-    })
-    .await?;
-    assert!(
-        refused(
-            &hosts[2],
-            &format!("upgrade --binary {}", released.display())
-        )?
-        .contains("of an older version")
-    );
-    assert_none_failed(load);
-    // The released binary lacks the flags used to clean up a host.
-    hosts.host(AGENTS[0]).program = binaries::ctl();
-    hosts.finish().await
-}
-
 /// Runs `ctl upgrade`, and checks that every role then runs `binary` and that no task was replaced.
 async fn upgrade_all_roles(hosts: &mut Hosts, binary: &Path) -> anyhow::Result<()> {
     // Debug information would make the transfer take much longer.
@@ -233,138 +176,145 @@ fn redeploy(hosts: &Hosts) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Starts every role with the released binary that a variable names, and returns that binary.
-async fn start_release(variable: &str) -> anyhow::Result<(Hosts, PathBuf)> {
-    let released = std::env::var_os(variable).with_context(|| format!("{variable} is not set"))?;
-    let released = PathBuf::from(released);
+fn released_binary(variable: &str) -> anyhow::Result<PathBuf> {
+    let path = std::env::var_os(variable).with_context(|| format!("{variable} is not set"))?;
+    Ok(path.into())
+}
+
+/// Starts [`ROLES`] with a binary.
+async fn start_roles(binary: &Path) -> anyhow::Result<Hosts> {
     let mut hosts = Hosts::new(4)?;
     for host in 0..4 {
-        hosts.host(host).program.clone_from(&released);
+        binary.clone_into(&mut hosts.host(host).program);
     }
     hosts.start_control_plane(&SERVERS).await?;
     hosts.start_agent(3).await?;
     hosts.start_load_balancer(0).await?;
-    Ok((hosts, released))
+    Ok(hosts)
 }
 
-async fn upgrades_and_rejects_a_downgrade(variable: &str, format: u32) -> anyhow::Result<()> {
+/// Restarts a host's server with another binary, as a package upgrade does.
+async fn replace_server(hosts: &mut Hosts, host: usize, binary: &Path) -> anyhow::Result<()> {
+    let server = hosts.host(host).role(Role::Server)?;
+    server.stop_gracefully().await?;
+    binary.clone_into(&mut hosts.host(host).program);
+    hosts.host(host).start_server()
+}
+
+async fn wait_for_server(host: &Host) -> anyhow::Result<()> {
+    eventually(DEADLINE, "the server", async || {
+        ctl(host, "cluster list").map(|_| Some(()))
+    })
+    .await
+}
+
+#[tokio::test]
+#[ignore = "needs the last release: `make test-long`"]
+async fn the_last_release_upgrades_to_this_version_and_not_back() -> anyhow::Result<()> {
     Process::expect_handovers()?;
-    let (mut hosts, released) = start_release(variable).await?;
+    let released = released_binary(LAST_RELEASE)?;
+    let mut hosts = start_roles(&released).await?;
     let load = under_load(&hosts).await?;
 
     upgrade_all_roles(&mut hosts, &binaries::ctl()).await?;
     redeploy(&hosts)?;
-    let error = refused(
-        &hosts[0],
-        &format!("upgrade --binary {}", released.display()),
-    )?;
-    assert!(
-        error.contains(&format!("reads data format {format}")),
-        "{error}"
-    );
+    let downgrade = format!("upgrade --binary {}", released.display());
+    let error = refused(&hosts[0], &downgrade)?;
+    assert!(error.contains("reads data format 14"), "{error}");
 
     assert_none_failed(load);
     hosts.finish().await
 }
 
 #[tokio::test]
-#[ignore = "needs release 0.2.0: `make test-long`"]
-async fn release_0_2_0_upgrades_to_this_version_and_not_back() -> anyhow::Result<()> {
-    Box::pin(upgrades_and_rejects_a_downgrade("ROADSTEAD_CTL_0_2_0", 11)).await
-}
-
-#[tokio::test]
-#[ignore = "needs release 0.3.0: `make test-long`"]
-async fn release_0_3_0_upgrades_to_this_version_and_not_back() -> anyhow::Result<()> {
-    Box::pin(upgrades_and_rejects_a_downgrade("ROADSTEAD_CTL_0_3_0", 12)).await
-}
-
-#[tokio::test]
-#[ignore = "needs release 0.4.0: `make test-long`"]
-async fn release_0_4_0_upgrades_to_this_version_and_not_back() -> anyhow::Result<()> {
-    Box::pin(upgrades_and_rejects_a_downgrade("ROADSTEAD_CTL_0_4_0", 13)).await
-}
-
-#[tokio::test]
-#[ignore = "needs release 0.3.0: `make test-long`"]
-async fn servers_of_release_0_3_0_read_what_this_version_writes() -> anyhow::Result<()> {
-    Box::pin(old_servers_read_new_writes("ROADSTEAD_CTL_0_3_0", URL)).await
-}
-
-#[tokio::test]
-#[ignore = "needs release 0.4.0: `make test-long`"]
-async fn servers_of_release_0_4_0_read_what_this_version_writes() -> anyhow::Result<()> {
-    // This release encrypts the URL, and shows only its origin.
-    let origin = "http://127.0.0.1:9";
-    Box::pin(old_servers_read_new_writes("ROADSTEAD_CTL_0_4_0", origin)).await
-}
-
-/// `shown_url` is the part of an alarm's [`URL`] that the release shows.
-async fn old_servers_read_new_writes(variable: &str, shown_url: &str) -> anyhow::Result<()> {
-    let (mut hosts, _) = start_release(variable).await?;
+#[ignore = "needs the last release: `make test-long`"]
+async fn servers_of_the_last_release_read_what_this_version_writes() -> anyhow::Result<()> {
+    let released = released_binary(LAST_RELEASE)?;
+    let mut hosts = start_roles(&released).await?;
     let load = under_load(&hosts).await?;
+
     for host in [2, 1] {
-        hosts.host(host).role(Role::Server)?.terminate().await?;
-        hosts.host(host).program = binaries::ctl();
-        hosts.host(host).start_server()?;
-        eventually(DEADLINE, "the new server", async || {
-            ctl(&hosts[host], "cluster list").map(Some)
-        })
-        .await?;
+        replace_server(&mut hosts, host, &binaries::ctl()).await?;
+        wait_for_server(&hosts[host]).await?;
         let deploy = format!("service update {WEB} --force-new-deployment");
         ctl(&hosts[host], &deploy)?;
 
-        let alarm = format!("alarm set queue{host} --when shop/Queue>5 --call {URL}");
+        let alarm = format!("alarm set queue{host} --when shop/Queue>5");
         ctl(&hosts[host], &alarm)?;
-        let described = json(&hosts[0], &format!("alarm describe queue{host}"))?.to_string();
-        assert!(described.contains(shown_url), "{described}");
-        send_terraform_defaults(&hosts.client_of(host)?).await?;
+        let described = ctl(&hosts[0], &format!("alarm describe queue{host}"))?;
+        assert!(described.contains("Queue"), "{described}");
         redeploy(&hosts)?;
     }
+
+    // A server can go back while another one still has the older format.
+    replace_server(&mut hosts, 2, &released).await?;
+    wait_for_server(&hosts[2]).await?;
+    redeploy(&hosts)?;
+
     assert_none_failed(load);
     hosts.finish().await
 }
 
-/// Sends the values that 0.3.0 accepts and drops, and that this version stores.
-async fn send_terraform_defaults(client: &Client) -> anyhow::Result<()> {
-    let mut api = client.elb().await?;
-    let request = elb::ModifyTargetGroupAttributesRequest {
-        target_group_arn: Some(WEB.to_owned()),
-        attributes: vec![elb::TargetGroupAttribute {
-            key: Some("load_balancing.cross_zone.enabled".to_owned()),
-            value: Some("use_load_balancer_configuration".to_owned()),
-        }],
-    };
-    api.modify_target_group_attributes(request).await?;
+#[tokio::test]
+#[ignore = "needs an earlier release: `make test-long`"]
+async fn an_unsupported_release_is_not_upgraded_and_keeps_serving() -> anyhow::Result<()> {
+    let old = released_binary(UNSUPPORTED_RELEASE)?;
+    let mut hosts = start_roles(&old).await?;
+    let load = under_load(&hosts).await?;
 
-    let all = api.describe_load_balancers(elb::DescribeLoadBalancersRequest::default());
-    let request = elb::DescribeListenersRequest {
-        load_balancer_arn: all
-            .await?
-            .into_inner()
-            .load_balancers
-            .remove(0)
-            .load_balancer_arn,
-        ..Default::default()
-    };
-    let mut listener = api
-        .describe_listeners(request)
-        .await?
-        .into_inner()
-        .listeners
-        .remove(0);
-    let forward = listener.default_actions[0].forward_config.as_mut();
-    forward
-        .context("no forward action")?
-        .target_group_stickiness_config = Some(elb::TargetGroupStickinessConfig {
-        enabled: Some(false),
-        duration_seconds: Some(60),
-    });
-    let request = elb::ModifyListenerRequest {
-        listener_arn: listener.listener_arn,
-        default_actions: listener.default_actions,
-        ..Default::default()
-    };
-    api.modify_listener(request).await?;
-    Ok(())
+    hosts.host(1).program = binaries::ctl();
+    let upgrade = format!("upgrade --binary {}", binaries::ctl().display());
+    let error = refused(&hosts[1], &upgrade)?;
+    assert!(error.contains(FIRST_STEP), "{error}");
+
+    replace_server(&mut hosts, 1, &binaries::ctl()).await?;
+    let server = hosts.host(1).role(Role::Server)?;
+    assert!(!server.ended(DEADLINE).await?.success());
+    let log = server.log_tail();
+    assert!(log.contains(FIRST_STEP), "{log}");
+
+    // The rejected start has left the data as the old binary needs it.
+    hosts.host(1).program = old;
+    hosts.host(1).start_server()?;
+    wait_for_server(&hosts[1]).await?;
+    redeploy(&hosts)?;
+
+    assert_none_failed(load);
+    hosts.finish().await
+}
+
+#[tokio::test]
+#[ignore = "needs an earlier release: `make test-long`"]
+async fn roles_of_an_unsupported_release_are_rejected_and_keep_serving() -> anyhow::Result<()> {
+    let mut hosts = start_roles(&released_binary(UNSUPPORTED_RELEASE)?).await?;
+    let load = under_load(&hosts).await?;
+
+    // With all servers stopped, none finds an old one at its first start. The third then returns unchanged.
+    for host in SERVERS {
+        hosts.host(host).role(Role::Server)?.terminate().await?;
+    }
+    for host in [0, 1] {
+        hosts.host(host).program = binaries::ctl();
+        hosts.host(host).start_server()?;
+    }
+    wait_for_server(&hosts[0]).await?;
+    hosts.host(2).start_server()?;
+
+    for (host, role) in [(3, Role::Agent), (0, Role::LoadBalancer)] {
+        let log = hosts.host(host).role(role)?.log().to_owned();
+        eventually(DEADLINE, "the rejection", async || {
+            Ok(fs::read_to_string(&log)?.contains(FIRST_STEP).then_some(()))
+        })
+        .await?;
+    }
+    eventually(DEADLINE, "the old server in the status", async || {
+        let status = ctl(&hosts[0], "status").unwrap_or_else(|error| error.to_string());
+        anyhow::ensure!(status.contains(FIRST_STEP), "{status}");
+        Ok(Some(()))
+    })
+    .await?;
+    ctl(&hosts[0], "cluster create after-upgrade")?;
+
+    assert_none_failed(load);
+    hosts.finish().await
 }

@@ -362,8 +362,7 @@ impl Process {
             targets: targets.collect(),
             counts: self.counts.values().cloned().collect(),
             incarnation: self.incarnation.clone(),
-            // The second one stands for an older load balancer.
-            takes_changes: self.number != 1,
+            takes_changes: true,
             ..NodeReport::default()
         });
     }

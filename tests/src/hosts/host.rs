@@ -315,13 +315,7 @@ impl Host {
         Ok(())
     }
 
-    fn join(
-        &self,
-        role: Role,
-        to: &Endpoint,
-        token: &Token,
-        more: &[&str],
-    ) -> anyhow::Result<()> {
+    fn join(&self, role: Role, to: &Endpoint, token: &Token, more: &[&str]) -> anyhow::Result<()> {
         let (command, directory) = match role {
             Role::Server => ("server", "controlplane"),
             Role::Agent => ("agent", "agent"),
