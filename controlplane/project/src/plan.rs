@@ -185,20 +185,6 @@ impl Change {
         [&self.differences[..], &self.undescribed].concat()
     }
 
-    /// Removes the parts that a leader of version 0.4.0 could not read. Returns whether the change now does less.
-    pub fn limit_to_format_13(&mut self) -> bool {
-        self.fields = None;
-        let mut is_limited = self.tags.take().is_some();
-        match &mut self.action {
-            Action::UpdateService(request) => {
-                is_limited |= !std::mem::take(&mut request.unset).is_empty();
-            }
-            Action::ModifyLoadBalancer => self.action = Action::Keep,
-            _ => {}
-        }
-        is_limited
-    }
-
     fn rejection(&self, field: &str) -> Action {
         let Self { kind, name, .. } = self;
         let remedy = match kind {

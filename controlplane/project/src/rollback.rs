@@ -29,15 +29,6 @@ pub(crate) fn describe(current: &Current, change: &Change) -> Option<String> {
         let service = &current.services[name];
         let dormant = service.dormant_tasks.as_ref().and_then(|tasks| tasks.count);
         request.desired_count = Some(service.desired_count() + dormant.unwrap_or(0));
-        // A leader of version 0.4.0 restores every field that the description has.
-        let keeps_count = change.action.verb() == Verb::Change
-            && change
-                .differences
-                .iter()
-                .all(|field| field.path != "desiredCount");
-        request
-            .desired_count
-            .take_if(|_| keeps_count && change.fields.is_none());
         request.task_definition = Some(current.completed.get(name)?.to_string());
         request.role.clone_from(&service.role_arn);
         // Their URLs are secret.

@@ -4,7 +4,6 @@ mod call;
 mod configuration;
 mod delegation;
 mod deployed;
-mod dry_run;
 mod environment;
 mod inventory;
 mod protocol;
@@ -47,7 +46,6 @@ operations! {
         DeleteProject: removal::delete, write(InCluster(Operator)).on(&[on::clusters]);
         GetConfiguration: configuration::get, read(Anyone);
         ListUsableHosts: container_instance::list_usable, same_as("ecs:ListContainerInstances");
-        CheckChanges: dry_run::check, read(InAnyCluster(Viewer));
         SwitchProtocol: protocol::switch, write(Owner(Operator)).owned_by(on::owner::switched_group);
     }
 }
@@ -90,7 +88,7 @@ async fn put(
                 .iter()
                 .all(|call| call.authorize(api).is_ok())
         });
-        declare_writers(api, state, &cluster, stored.as_ref(), &mut project);
+        declare_writers(state, &cluster, stored.as_ref(), &mut project);
         // The folder never changes, because it holds the project's data.
         project.host_folder = stored
             .as_ref()
@@ -117,7 +115,6 @@ async fn put(
 
 /// Keeps the groups of writers that earlier files have declared.
 fn declare_writers(
-    api: &Api,
     state: &ClusterState,
     cluster: &ClusterName,
     stored: Option<&Project>,
@@ -128,13 +125,7 @@ fn declare_writers(
         ..Project::default()
     };
     let stored = stored.unwrap_or(&unrecorded);
-    let has_groups = !stored.writers.is_empty() || !stored.known_writers.is_empty();
-    if has_groups || api.node.has_format_13() {
-        project.known_writers = writers::known(state, cluster, stored);
-    } else {
-        // An older server would start the tasks that the others reject.
-        (project.writers, project.known_writers) = Default::default();
-    }
+    project.known_writers = writers::known(state, cluster, stored);
 }
 
 /// Task definitions, secrets and repositories belong to no cluster, so two projects with one name would share them.

@@ -60,10 +60,7 @@ fn put_requirement(request: &Request<'_>) -> Requirement {
     Requirement::from(own).and(Check::like("ecs:RunTask", run))
 }
 
-pub(super) async fn put(
-    api: &Api,
-    request: wire::PutScheduleRequest,
-) -> Result<wire::Schedule, ApiError> {
+async fn put(api: &Api, request: wire::PutScheduleRequest) -> Result<wire::Schedule, ApiError> {
     let mut run_task = request.run_task.unwrap_or_default();
     let id = id(run_task.cluster.as_deref(), request.name.as_deref())?;
     let expression = given(request.schedule_expression.as_deref(), "scheduleExpression")?;

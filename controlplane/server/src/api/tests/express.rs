@@ -464,13 +464,15 @@ async fn ctl_can_delete_the_project_but_not_deploy_to_it() {
         .await
         .unwrap_err();
     assert!(error.message().contains("Express"), "{error}");
-    let down = from_value(json!({"name": NAME})).unwrap();
-    while !server
-        .grpc(&projects_rpc::DeleteProject.0, &down)
-        .await
-        .unwrap()
-        .done()
-    {
+    let down = async |follow: bool| {
+        let request = from_value(json!({"name": NAME, "follow": follow})).unwrap();
+        server
+            .grpc(&projects_rpc::DeleteProject.0, &request)
+            .await
+            .unwrap()
+    };
+    down(false).await;
+    while !down(true).await.done() {
         until(&server, |state| {
             state
                 .services

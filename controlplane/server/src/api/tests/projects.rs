@@ -3,12 +3,14 @@
 use roadstead_core::Command;
 use roadstead_core::state::document::project::unused_uploads;
 use roadstead_core::state::principal::Principal;
-use roadstead_proto::console::projects_rpc::{CheckChanges, DeleteProject, GetProject, PutProject};
+use roadstead_proto::console::projects_rpc::{DeleteProject, GetProject, PutProject};
+use roadstead_proto::console::{TransactRequest, console_rpc, scaling_rpc};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::permissions::user;
 use super::server::Server;
+use super::transactions::call;
 use crate::access::permission::Origin;
 
 fn request<T: DeserializeOwned>(input: Value) -> T {
@@ -54,50 +56,6 @@ async fn aws_clients_do_not_see_extensions_and_cannot_lose_them() {
 }
 
 #[tokio::test]
-async fn a_dry_run_sees_its_own_changes_checks_permissions_and_stores_nothing() {
-    let mut server = Server::start().await;
-    let call = |action: &str, input: Value| json!({"label": action, "action": action, "input": input.to_string()});
-    let calls = |count: u32| {
-        request(json!({"calls": [
-            call("ecs:RegisterTaskDefinition", definition()),
-            call("ecs:CreateService", json!({"serviceName": "web", "taskDefinition": "web", "desiredCount": count})),
-        ]}))
-    };
-    server.grpc(&CheckChanges.0, &calls(1)).await.unwrap();
-    let error = server
-        .grpc(&CheckChanges.0, &calls(9999))
-        .await
-        .unwrap_err();
-    assert!(
-        error
-            .message()
-            .starts_with("ecs:CreateService: desiredCount"),
-        "{error}"
-    );
-    let unlisted = request(json!({"calls": [call("sns:Publish", json!({}))]}));
-    assert!(
-        server
-            .grpc(&CheckChanges.0, &unlisted)
-            .await
-            .unwrap_err()
-            .message()
-            .contains("no dry run")
-    );
-
-    let caller = user(&server, "ci", &["ecs:RegisterTaskDefinition"], &[]).await;
-    call_as(&mut server, caller);
-    assert!(
-        server
-            .grpc(&CheckChanges.0, &calls(1))
-            .await
-            .unwrap_err()
-            .message()
-            .contains("not authorized")
-    );
-    assert!(server.api.newest().task_definitions.is_empty());
-}
-
-#[tokio::test]
 async fn a_dry_run_of_new_scaling_limits_does_not_scale() {
     let server = Server::start().await;
     let limits = |max: u32| json!({"ServiceNamespace": "ecs", "ScalableDimension": "ecs:service:DesiredCount", "ResourceId": "service/default/web", "MinCapacity": 1, "MaxCapacity": max});
@@ -110,11 +68,14 @@ async fn a_dry_run_of_new_scaling_limits_does_not_scale() {
         )
         .await;
     server.ok(action, limits(20)).await;
+
+    let input = json!({"operation": "RegisterScalableTarget", "input": limits(2).to_string()});
+    let dry_run = TransactRequest {
+        calls: vec![call(&scaling_rpc::ApplicationAutoScaling, input)],
+        dry_run: Some(true),
+    };
     server
-        .grpc(
-            &CheckChanges.0,
-            &request(json!({"calls": [{"action": action, "input": limits(2).to_string()}]})),
-        )
+        .grpc(&console_rpc::Transact.0, &dry_run)
         .await
         .unwrap();
     assert_eq!(

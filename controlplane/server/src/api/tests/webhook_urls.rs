@@ -9,7 +9,7 @@ use roadstead_core::state::principal::Principal;
 use roadstead_core::state::sealed::Sealed;
 use roadstead_core::state::service::{ServiceSpec, ServiceUpdate};
 use roadstead_core::{ClusterState, Command, msgpack};
-use roadstead_proto::console::projects_rpc::CheckChanges;
+use roadstead_proto::console::{TransactRequest, console_rpc, scaling_rpc};
 use roadstead_wire::protocol::Protocol;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
@@ -252,8 +252,14 @@ async fn a_key_rotation_reaches_every_copy_of_a_url() {
 async fn a_dry_run_with_a_url_creates_no_key() {
     let server = Server::start().await;
     let input = alarm("https://hooks.example/hunter2").to_string();
-    let calls = json!({"calls": [{"action": "cloudwatch:PutMetricAlarm", "input": input}]});
-    let request = serde_json::from_value(calls).unwrap();
-    server.grpc(&CheckChanges.0, &request).await.unwrap();
+    let input = json!({"operation": "PutMetricAlarm", "input": input});
+    let dry_run = TransactRequest {
+        calls: vec![super::transactions::call(&scaling_rpc::Alarms, input)],
+        dry_run: Some(true),
+    };
+    server
+        .grpc(&console_rpc::Transact.0, &dry_run)
+        .await
+        .unwrap();
     assert_eq!(server.api.newest().sealing_key, None);
 }

@@ -1,4 +1,4 @@
-//! Calls one operation of the API on behalf of the current caller.
+//! Calls an operation that deletes a resource of a project, on behalf of the current caller.
 
 use roadstead_core::state::schedule::ScheduleId;
 use roadstead_core::{Command, Rejection};
@@ -7,9 +7,8 @@ use roadstead_wire::json;
 use serde_json::Value;
 
 use crate::api::roadstead::live::volumes;
-use crate::api::roadstead::schedule;
 use crate::api::{Api, table};
-use crate::convert::{mirror, name};
+use crate::convert::name;
 use crate::error::{ApiError, fault};
 
 #[derive(Debug)]
@@ -20,10 +19,7 @@ pub(super) struct Call {
 
 impl Call {
     pub(super) fn authorize(&self, api: &Api) -> Result<(), ApiError> {
-        match self.action {
-            "roadstead:PutSchedule" => api.require("ecs:RunTask", &self.input["runTask"]),
-            action => api.require(action, &self.input),
-        }
+        api.require(self.action, &self.input)
     }
 
     /// Runs the handler without checking permissions.
@@ -31,22 +27,6 @@ impl Call {
         let cluster = name::cluster(self.input["cluster"].as_str());
         let name = self.input["name"].as_str().unwrap_or_default().to_owned();
         match self.action {
-            "roadstead:PutSchedule" => {
-                Box::pin(schedule::put(api, mirror::to_stored(&self.input, "input")?))
-                    .await
-                    .map(drop)
-            }
-            "roadstead:SwitchProtocol" => Box::pin(super::protocol::switch(
-                api,
-                mirror::to_stored(&self.input, "input")?,
-            ))
-            .await
-            .map(drop),
-            "roadstead:PutProject" => {
-                Box::pin(super::put(api, mirror::to_stored(&self.input, "input")?))
-                    .await
-                    .map(drop)
-            }
             "roadstead:DeleteSchedule" => {
                 api.command(Command::DeleteSchedule {
                     id: ScheduleId { cluster, name },

@@ -33,7 +33,6 @@ pub(super) fn current(
     let secret = json!({"Name": format!("{}NAME", variables_prefix(name))});
     (!name.is_empty()
         && clusters.contains(cluster)
-        && api.node.has_format_13()
         && api.require("secretsmanager:CreateSecret", &secret).is_err()
         && delegation::is_name_unused(state, cluster, name))
     .then_some(true)
@@ -49,9 +48,9 @@ pub(super) fn settle(
 ) -> Result<bool, ApiError> {
     let was_delegated = stored.is_some_and(Project::is_delegated);
     if was_delegated && project.delegated.is_none() {
-        // Version 0.3.0 would mount other host paths.
+        // A client that omits the setting may have chosen the host paths of a project that is not delegated.
         return Err(Rejection::client(
-            "This project is delegated to its cluster. Deploy it with `ctl` 0.4.0 or later.",
+            "This project is delegated to its cluster, so its record must set `delegated`.",
         )
         .into());
     }

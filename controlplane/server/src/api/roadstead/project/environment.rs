@@ -8,10 +8,7 @@ use crate::api::Api;
 use crate::error::ApiError;
 use crate::store::document;
 
-pub(super) const NEEDS_UPGRADE: &str = "Environments, stored variables and protected projects need version 0.5.0 on every server. \
-    Check `ctl status`, and finish `ctl upgrade` first.";
-
-/// Keeps the stored values of the fields that `project` omits, as every write of version 0.4.0 does.
+/// Keeps the stored values of the fields that `project` omits.
 pub(super) fn settle(
     api: &Api,
     state: &ClusterState,
@@ -29,9 +26,6 @@ pub(super) fn settle(
 
     if (project.protected, &project.environment_of) == (was_protected, &earlier) {
         return Ok(());
-    }
-    if !api.node.has_format_14() {
-        return Err(Rejection::client(NEEDS_UPGRADE).into());
     }
     if project.preview_of.is_some() {
         return Err(

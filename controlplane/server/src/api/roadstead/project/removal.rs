@@ -27,8 +27,6 @@ use pass::{Outcome, Pass};
 pub(in crate::api) use permissions::{authorize_author, authorize_expiry};
 
 const INTERVAL: Duration = Duration::from_millis(250);
-/// A client that follows the deletion fetches its result within this time.
-const FRESH_FOR: Duration = Duration::from_secs(5);
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a deletion may wait for tasks before it is a problem, and how long its result waits for a client.
 const TIMEOUT: Duration = Duration::from_mins(10);
@@ -60,8 +58,7 @@ pub(super) async fn delete(
 
     let outcome = if request.dry_run() {
         pass.preview()
-    } else if !api.node.has_format_14() || stored.is_none() && pass.is_idle() {
-        // An older leader would not continue the deletion, so each call takes one step.
+    } else if stored.is_none() && pass.is_idle() {
         Box::pin(pass.run(true)).await?
     } else {
         report(api, id.clone(), stored, &request).await?
@@ -123,12 +120,7 @@ fn joined_removal<'a>(
         };
     };
     let is_same = removal.deletes_volumes == request.volumes();
-
-    // Clients before 0.5.0 send the same request each time, so only its time shows that they were waiting for this result.
-    let is_fresh = clock::now().since(removal.updated_at) < FRESH_FOR;
-    let follows = request
-        .follow
-        .unwrap_or(is_fresh && (is_same || removal.failure.is_some()));
+    let follows = request.follow();
 
     match &removal.failure {
         Some(failure) if follows => Err(failure),

@@ -332,7 +332,7 @@ async fn only_the_clusters_own_host_folders_can_be_mounted() {
 async fn a_record_cannot_lead_to_other_host_folders() {
     let (fixture, _) = deployed().await;
     for (project, expected) in [
-        (json!({"name": "shop"}), "0.4.0 or later"),
+        (json!({"name": "shop"}), "must set `delegated`"),
         (
             json!({"name": "shop", "delegated": true, "hostFolder": "/var/lib/roadstead-projects/prod/payroll"}),
             "hostFolder must be",

@@ -141,7 +141,7 @@ impl File {
         Self(json!({"variables": {"project": project, "set": set, "unset": unset}}))
     }
 
-    /// Adds what a client of version 0.5.0 sends.
+    /// Adds the configuration that `ctl` derives from the files.
     pub(super) fn source(self, source: &Value) -> Self {
         self.set(
             "/spec/configuration",

@@ -15,12 +15,12 @@ use super::{File, Fixture};
 async fn call(
     fixture: &Fixture,
     volumes: bool,
-    follow: Option<bool>,
+    follow: bool,
 ) -> Result<DeleteProjectResponse, tonic::Status> {
     let request = DeleteProjectRequest {
         name: Some("shop".to_owned()),
         volumes: Some(volumes),
-        follow,
+        follow: Some(follow),
         ..Default::default()
     };
     fixture
@@ -31,7 +31,7 @@ async fn call(
 
 /// The first call of a command.
 async fn down(fixture: &Fixture, volumes: bool) -> DeleteProjectResponse {
-    call(fixture, volumes, Some(false)).await.unwrap()
+    call(fixture, volumes, false).await.unwrap()
 }
 
 fn is_active(state: &ClusterState, name: &str) -> bool {
@@ -137,18 +137,15 @@ async fn a_release_or_a_request_without_volumes_saves_the_volumes() {
 
 #[tokio::test]
 async fn a_command_that_still_waits_does_not_delete_a_new_release() {
-    // A released client does not say whether it follows.
-    for (first, later) in [(Some(false), Some(true)), (None, None)] {
-        let fixture = Fixture::with(File::new("web=web:1")).await;
-        down(&fixture, true).await;
-        call(&fixture, true, first).await.unwrap();
-        fixture.submit(File::new("api=api:1")).await.unwrap();
+    let fixture = Fixture::with(File::new("web=web:1")).await;
+    down(&fixture, true).await;
+    down(&fixture, true).await;
+    fixture.submit(File::new("api=api:1")).await.unwrap();
 
-        let error = call(&fixture, true, later).await.unwrap_err();
-        assert!(error.message().contains("cancelled"), "{error}");
-        fixture.until(|state| is_active(state, "api")).await;
-        assert!(has_ended(&fixture.server.api.newest()));
-    }
+    let error = call(&fixture, true, true).await.unwrap_err();
+    assert!(error.message().contains("cancelled"), "{error}");
+    fixture.until(|state| is_active(state, "api")).await;
+    assert!(has_ended(&fixture.server.api.newest()));
 }
 
 #[tokio::test]
@@ -157,12 +154,12 @@ async fn a_command_that_still_waits_does_not_delete_volumes_that_a_later_one_kee
     down(&fixture, true).await;
     down(&fixture, false).await;
 
-    let error = call(&fixture, true, Some(true)).await.unwrap_err();
+    let error = call(&fixture, true, true).await.unwrap_err();
     assert!(error.message().contains("taken over"), "{error}");
 
     fixture.until(has_ended).await;
-    assert!(call(&fixture, false, Some(true)).await.unwrap().done());
-    let error = call(&fixture, true, Some(true)).await.unwrap_err();
+    assert!(call(&fixture, false, true).await.unwrap().done());
+    let error = call(&fixture, true, true).await.unwrap_err();
     assert!(error.message().contains("has ended"), "{error}");
 
     let state = fixture.server.api.newest();

@@ -69,11 +69,10 @@ async fn a_variable_outlives_releases_until_it_is_unset_or_rolled_back() {
     let stored = encoding::encode_state(&fixture.server.api.newest()).unwrap();
     assert!(!stored.windows(7).any(|part| part == b"hunter2"));
 
-    // The second client is of version 0.4.0.
-    for file in [shop("app:2"), File::new("web=app:3")] {
-        fixture.release(file, "SUCCEEDED").await;
-        assert_eq!(environment(&fixture).await, all);
-    }
+    fixture.release(shop("app:2"), "SUCCEEDED").await;
+    assert_eq!(environment(&fixture).await, all);
+    let error = fixture.submit(File::new("web=app:3")).await.unwrap_err();
+    assert!(error.message().contains("no configuration"), "{error}");
     assert!(
         fixture
             .submit(set("LEVEL=debug"))

@@ -26,7 +26,7 @@ use crate::id;
 
 const MAX_CONFIGURATION_BYTES: usize = 4 << 20;
 
-/// `text` is the configuration that the client has derived from the files. Clients before 0.5.0 send none.
+/// `text` is the configuration that the client has derived from the files.
 pub(super) async fn configure(
     client: &Client,
     spec: &mut Spec,
@@ -40,25 +40,20 @@ pub(super) async fn configure(
     );
     let record = stored_record(&state, &id.cluster, &id.name).map_err(ApiError::from)?;
     let is_strict = record.is_protected() || record.environment_of.is_some();
-    check_kind(&record, spec, text.is_some() || !is_strict)?;
-
     let stored = state.configuration(&id);
+    if text.is_none() && (is_strict || stored.is_some()) {
+        return Err(invalid(format!(
+            "The request has no configuration for {}. Deploy it with `ctl` 0.5.0 or later.",
+            id.name
+        )));
+    }
+    check_kind(&record, spec)?;
+
     let mut logins = BTreeMap::new();
-    if !id.name.is_empty()
-        && client.api.node.has_format_14()
-        && (text.is_some() || stored.is_some())
-    {
+    if let Some(text) = text.filter(|_| !id.name.is_empty()) {
         let old = stored.cloned().unwrap_or_default();
         let mut new = merge(text, stored.map(AsRef::as_ref))?;
         revive_secrets(spec, &mut new);
-        if text.is_none()
-            && old
-                .variables
-                .values()
-                .any(|variable| matches!(variable, Variable::Plain(_)))
-        {
-            intent.remarks.push("warning: this `ctl` is older than 0.5.0, and resolves ${NAME} in the files without the variables in the cluster".to_owned());
-        }
 
         if record.preview_of.is_none()
             && deployed::services(&state, &id.cluster, &id.name)
@@ -92,13 +87,8 @@ pub(super) async fn configure(
 }
 
 /// Without its environment, the files would have production's host names and data.
-fn check_kind(record: &Project, spec: &Spec, knows_source: bool) -> Result<(), Status> {
+fn check_kind(record: &Project, spec: &Spec) -> Result<(), Status> {
     let name = &record.name;
-    if !knows_source {
-        return Err(invalid(format!(
-            "{name} is protected or is an environment. Deploy it with `ctl` 0.5.0 or later."
-        )));
-    }
     match &record.environment_of {
         Some(production) if spec.record.environment_of.is_none() => Err(invalid(format!(
             "{name} is an environment of {production}. Deploy it with --environment."
@@ -107,26 +97,21 @@ fn check_kind(record: &Project, spec: &Spec, knows_source: bool) -> Result<(), S
     }
 }
 
-fn merge(text: Option<&str>, stored: Option<&Configuration>) -> Result<Configuration, Status> {
-    if text.is_some_and(|text| text.len() > MAX_CONFIGURATION_BYTES) {
+fn merge(text: &str, stored: Option<&Configuration>) -> Result<Configuration, Status> {
+    if text.len() > MAX_CONFIGURATION_BYTES {
         return Err(invalid("A project's variables can have at most 4 MiB."));
     }
-    let sent: Option<Configuration> = text
-        .map(serde_json::from_str)
-        .transpose()
+    let sent: Configuration = serde_json::from_str(text)
         .map_err(|error| invalid(format!("configuration is invalid: {error}.")))?;
 
     // A new preview starts with the variables that its client has copied.
     let Some(stored) = stored else {
-        return Ok(sent.unwrap_or_default());
+        return Ok(sent);
     };
     let mut merged = Configuration {
         variables: stored.variables.clone(),
         retired_secrets: stored.retired_secrets.clone(),
-        ..sent.unwrap_or_else(|| Configuration {
-            provided: stored.provided.clone(),
-            ..Configuration::default()
-        })
+        ..sent
     };
 
     // When the files stop using a secret, such as a route's password, it must not reach the whole application instead.

@@ -28,8 +28,6 @@ pub(super) struct Plan {
     pub(super) spec: Spec,
     pub(super) current: Current,
     pub(super) changes: Vec<Change>,
-    /// Whether some changes are left out, because an older server could not apply them.
-    pub(super) is_limited: bool,
 }
 
 /// A change that the API has rejected.
@@ -81,15 +79,9 @@ impl Plan {
             changes: plan::plan(&spec, &current),
             spec,
             current,
-            is_limited: false,
         })
         .await;
 
-        if !client.api.node.has_format_14() {
-            for change in &mut plan.changes {
-                plan.is_limited |= change.limit_to_format_13();
-            }
-        }
         if plan.spec.record.is_delegated() {
             for change in &mut plan.changes {
                 change.action.delegate_to(client.cluster.as_str());
@@ -132,7 +124,7 @@ impl Plan {
 
         let is_current = declarations == Declarations::default()
             && client.api.newest().declarations.contains_key(&project);
-        if is_current || !client.api.node.has_format_14() {
+        if is_current {
             return Ok(());
         }
         client

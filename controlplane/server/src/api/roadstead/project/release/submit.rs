@@ -27,13 +27,11 @@ use crate::api::Api;
 use crate::api::roadstead::client::{Client, invalid, is_transient};
 use crate::clock;
 use crate::convert::name;
-use crate::error::{ApiError, rejected};
+use crate::error::ApiError;
 use crate::launch::resolve;
 use crate::store::document;
 
 const MAX_TOKEN_BYTES: usize = 64;
-const DURING_UPGRADE: &str =
-    "warning: a server is older than 0.5.0, so this release changes no tags and unsets no settings";
 
 /// A plan that was tried on a copy of the state.
 struct Submission {
@@ -149,12 +147,6 @@ impl Submission {
             "ecs:DescribeClusters",
             &json!({"clusters": [cluster.as_str()]}),
         )?;
-        if !api.node.has_format_13() {
-            return Err(rejected(&Rejection::client(
-                "Nothing was changed, because a server is older than 0.4.0 or has not reported its version. \
-                 Check `ctl status`, and finish `ctl upgrade` first.",
-            )));
-        }
         if request.client_token().len() > MAX_TOKEN_BYTES || request.progress_timeout_ms() < 0 {
             return Err(invalid(
                 "clientToken can have at most 64 bytes, and progressTimeoutMs cannot be negative.",
@@ -172,7 +164,7 @@ impl Submission {
         spec.record.delegated = spec.record.delegated.or(delegated);
         let plan = Plan::new(&client, spec).await?;
         let mut submission = Self {
-            remarks: Vec::from_iter(plan.is_limited.then(|| DURING_UPGRADE.to_owned())),
+            remarks: Vec::new(),
             problems: [
                 std::mem::take(&mut intent.problems),
                 plan::problems(&plan.changes),
@@ -206,7 +198,6 @@ impl Submission {
             spec,
             current,
             changes,
-            ..
         } = &submission.plan;
         submission
             .remarks

@@ -21,7 +21,7 @@ use roadstead_proto::ecs::{CreateServiceRequest, RunTaskRequest};
 use roadstead_proto::secretsmanager::CreateSecretRequest;
 use tonic::Status;
 
-use super::super::{delegation, deployed, environment};
+use super::super::{delegation, deployed};
 use super::files::write_secret;
 use super::intent::Intent;
 use super::planning::stored_record;
@@ -41,9 +41,6 @@ pub(super) async fn spec(
     intent: &mut Intent,
 ) -> Result<Spec, Status> {
     let (state, cluster) = (client.api.newest(), &client.cluster);
-    if !client.api.node.has_format_14() {
-        return Err(invalid(environment::NEEDS_UPGRADE));
-    }
     check_names(&changes)?;
     let mut record = given(changes.project.as_deref(), "project")
         .and_then(|name| {

@@ -184,13 +184,12 @@ impl<'a> Pass<'a> {
         }
 
         if resource.kind == Kind::Secret {
-            let copies = secrets::keep(state, cluster, project, &resource.name, clock::now());
-            let has_volume = self.kept.keys().any(|other| other.kind == Kind::Volume);
-            if has_volume || self.api.node.check_formats(&copies).is_err() {
+            if self.kept.keys().any(|other| other.kind == Kind::Volume) {
                 return Ok(Deletion::Kept(
                     "the data of a volume may need it".to_owned(),
                 ));
             }
+            let copies = secrets::keep(state, cluster, project, &resource.name, clock::now());
             self.api.write_all(copies).await?;
         }
 
