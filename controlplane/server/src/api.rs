@@ -101,7 +101,6 @@ impl Api {
         let mut store = Store::new(&self.node, seen);
         store.region.clone_from(&self.region);
         store.guard = Some(Arc::new(RequestGuard {
-            node: Arc::clone(&self.node),
             context: context.clone(),
         }));
         Self {
@@ -134,7 +133,6 @@ impl Api {
         let mut api = self.for_author(&stack.author);
         (api.context.dialect, api.context.stack) = (Dialect::Aws, Some(stack.id.clone()));
         api.store.guard = Some(Arc::new(RequestGuard {
-            node: Arc::clone(&self.node),
             context: api.context.clone(),
         }));
         api
@@ -145,7 +143,6 @@ impl Api {
         let mut api = self.clone();
         api.context.infrastructure_role = Some(Arc::new(role));
         api.store.guard = Some(Arc::new(RequestGuard {
-            node: Arc::clone(&self.node),
             context: api.context.clone(),
         }));
         api

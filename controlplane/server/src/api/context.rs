@@ -9,7 +9,6 @@ use roadstead_core::{ClusterState, Command};
 use crate::access::permission::{self, Actor, Origin};
 use crate::effects;
 use crate::error::ApiError;
-use crate::raft::Node;
 use crate::store::Guard;
 
 /// The name of a caller without an access key or a user: the operator, by the socket or a certificate.
@@ -100,7 +99,6 @@ impl RequestContext {
 /// Subjects the writes of a request to its caller's permissions.
 #[derive(Debug)]
 pub(super) struct RequestGuard {
-    pub(super) node: Arc<Node>,
     pub(super) context: RequestContext,
 }
 
@@ -108,9 +106,6 @@ impl Guard for RequestGuard {
     fn admit(&self, state: &ClusterState, command: Command) -> Result<Command, ApiError> {
         let user = self.context.to_author(state);
         effects::authorize(state, self.context.actor(&user), &command)?;
-        if !self.node.has_format_13() {
-            return Ok(command.unwrapped().clone());
-        }
         Ok(effects::attribute(
             state,
             self.context.actor(&user),

@@ -34,9 +34,7 @@ pub(crate) use spec::Spec;
 pub(crate) mod prelude {
     pub(crate) use roadstead_core::state::document::user::OperatorRole::{Admin, Operator, Viewer};
 
-    pub(crate) use super::spec::Direct::{
-        BeforeFormat14, OnlyReads, OtherEffects, ResultFromLog, Waits, Wrapper,
-    };
+    pub(crate) use super::spec::Direct::{OnlyReads, OtherEffects, ResultFromLog, Waits, Wrapper};
     pub(crate) use super::spec::{by_request, read, read_secret, same_as, write};
     pub(crate) use super::{alias, needs, on};
     pub(crate) use crate::access::grant::MinimumRole::{

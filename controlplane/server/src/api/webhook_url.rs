@@ -21,7 +21,7 @@ pub(super) async fn seal(
     }
     let sealing = &api.services.sealing;
     // Sealing may create the key, which a dry run must not do.
-    let may_seal = !api.is_dry_run() && api.node.has_format_13();
+    let may_seal = !api.is_dry_run();
     let key = api.newest().sealing_key.clone();
     let mut sealed_by_url: BTreeMap<String, String> = BTreeMap::new();
     for text in stored {

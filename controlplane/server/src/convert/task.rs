@@ -215,7 +215,7 @@ fn attachments(
     };
     let interface = Interface::of_task(state, task).map(|interface| {
         let address = interface.address.to_string();
-        // Scripts use positions: the address is first as in 0.3.0, and the interface second as in ECS.
+        // Scripts use positions: the address is first, and the interface second as in ECS.
         let details = [
             ("privateIPv4Address", address.as_str()),
             ("networkInterfaceId", &interface.id),

@@ -254,12 +254,10 @@ async fn delete(api: &Api, request: DeleteRepositoryRequest) -> Result<OneReposi
     let before = found(&*api.read().await?, name)?;
 
     // Terraform deletes a repository while it still deletes the services that use it.
-    let change = if request.force && api.node.has_format_14() {
+    let change = if request.force {
         RepositoryChange::ForceDelete
     } else {
-        RepositoryChange::Delete {
-            force: request.force,
-        }
+        RepositoryChange::Delete { force: false }
     }
     .of(name);
     let state = api

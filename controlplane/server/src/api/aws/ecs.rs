@@ -25,7 +25,7 @@ operations! {
         DeleteCluster: cluster::delete, write(InCluster(Admin)).on(&[on::ecs::cluster]).in_cluster();
         UpdateCluster: cluster::update, write(InCluster(Admin)).on(&[on::ecs::cluster]).in_cluster();
         RegisterTaskDefinition: task_definition::register,
-            write(InAnyCluster(Operator)).on(&[on::ecs::family]).also(needs::to_register).direct(BeforeFormat14);
+            write(InAnyCluster(Operator)).on(&[on::ecs::family]).also(needs::to_register);
         DescribeTaskDefinition: task_definition::describe, read(InAnyCluster(Viewer)).on(&[on::ecs::definition]);
         ListTaskDefinitions: task_definition::list, read(InAnyCluster(Viewer));
         ListTaskDefinitionFamilies: task_definition::families, read(InAnyCluster(Viewer));

@@ -8,7 +8,6 @@ pub(in crate::api) mod report;
 mod rule;
 pub(in crate::api) mod tag;
 mod target_group;
-pub(in crate::api) mod tls_policy;
 
 use roadstead_core::Command;
 use roadstead_core::state::tagged::TaggedResource;

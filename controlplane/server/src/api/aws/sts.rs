@@ -150,7 +150,7 @@ async fn assume_role(
     begin(api, &state, role, session, request.duration_seconds).await
 }
 
-fn check_policies(api: &Api, state: &ClusterState, session: &Session) -> Result<(), ApiError> {
+fn check_policies(state: &ClusterState, session: &Session) -> Result<(), ApiError> {
     let bytes: usize = session
         .policy
         .iter()
@@ -163,12 +163,6 @@ fn check_policies(api: &Api, state: &ClusterState, session: &Session) -> Result<
             format!(
                 "Session policies can have up to {MAX_POLICY_BYTES} bytes in total, and {MAX_POLICY_ARNS} ARNs."
             ),
-        ));
-    }
-    if bytes > 0 && api.node.has_member_before_format(12) {
-        return Err(fault(
-            "ValidationError",
-            "An older server would ignore session policies. Upgrade all servers first.",
         ));
     }
     session
@@ -206,7 +200,7 @@ async fn begin(
     if tags.len() > 50 {
         return Err(refuse("A session may have at most 50 tags".to_owned()));
     }
-    check_policies(api, state, &session)?;
+    check_policies(state, &session)?;
     let principal = Principal::Session(session.clone());
     Ok(AssumeRoleResponse {
         credentials: make(api, session, duration.unsigned_abs().into()).await?,

@@ -61,10 +61,6 @@ async fn rotate_sealing_key(
     api: &Api,
     _: wire::RotateSealingKeyRequest,
 ) -> Result<wire::AuthorityDescription, ApiError> {
-    if !api.node.has_format_13() {
-        let text = "Rotating the sealing key needs version 0.4.0 or later on every server. Run `ctl upgrade` first, and start or delete any server that is down.";
-        return Err(Rejection::client(text).into());
-    }
     Box::pin(api.services.sealing.start_rotation()).await??;
     description(&api.newest())
 }

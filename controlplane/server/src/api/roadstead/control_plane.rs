@@ -8,7 +8,7 @@ use roadstead_proto::lb::NodeReport;
 use tonic::Status;
 
 use super::drill;
-use crate::api::aws::elb::{report, tls_policy};
+use crate::api::aws::elb::report;
 use crate::api::{Api, operations};
 use crate::backup::schedule;
 use crate::raft::Member;
@@ -32,14 +32,11 @@ pub(super) async fn describe(
     Ok(DescribeControlPlaneResponse {
         members: members.map(describe_member).collect(),
         term: i64::try_from(term).ok(),
-        network_problems: [
-            api.services
-                .reports
-                .network_problems(api.node.newest())
-                .await,
-            tls_policy::problems(&state, &reports),
-        ]
-        .concat(),
+        network_problems: api
+            .services
+            .reports
+            .network_problems(api.node.newest())
+            .await,
         registry_problems: api.services.registry.problems().await?,
         load_balancer_nodes: state
             .load_balancer_nodes

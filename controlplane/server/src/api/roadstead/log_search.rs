@@ -80,9 +80,9 @@ pub(super) async fn stream(
     api: &Api,
     request: SearchLogsRequest,
 ) -> Result<Messages<SearchLogsResponse>, Status> {
-    if api.services.logs.has_old_server() || api.services.config.log_storage == 0 {
+    if api.services.config.log_storage == 0 {
         return Err(Status::unimplemented(
-            "This search needs log storage and version 0.3.0 on all servers.",
+            "This search needs log storage on the servers.",
         ));
     }
     api.services.leader_terms.current()?;

@@ -49,12 +49,6 @@ impl From<ApiError> for Abort {
 }
 
 async fn transact(api: &Api, request: TransactRequest) -> Result<TransactResponse, Status> {
-    // The client then sends the calls one by one.
-    if !api.node.has_format_14() {
-        return Err(Status::unimplemented(
-            "Transactions need version 0.5.0 on every server.",
-        ));
-    }
     if request.calls.len() > MAX_CALLS {
         return Err(invalid(format!(
             "A transaction can have at most {MAX_CALLS} calls."

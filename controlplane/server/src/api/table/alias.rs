@@ -1,4 +1,4 @@
-//! The AWS actions that the console of version 0.2.0 checked for our own operations. Policies written for it keep working.
+//! The AWS actions that the console also accepts for our own operations, because AWS's managed policies name no `roadstead:` action.
 
 use roadstead_core::arn;
 use roadstead_wire::json::Value;

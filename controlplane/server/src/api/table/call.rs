@@ -12,7 +12,6 @@ use tokio::time::timeout;
 use tonic::Status;
 use tracing::debug;
 
-use super::spec::Direct;
 use super::{Check, Operation, fields};
 use crate::api::Api;
 use crate::error::ApiError;
@@ -21,12 +20,8 @@ use crate::store::{MAX_UPDATE_ATTEMPTS, contended};
 const TURN_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Operation {
-    fn is_transaction(&self, api: &Api) -> bool {
-        match self.spec.direct {
-            None => Check::of(self, fields([])).is_write(),
-            Some(Direct::BeforeFormat14) => api.node.has_format_14(),
-            Some(_) => false,
-        }
+    fn is_transaction(&self) -> bool {
+        self.spec.direct.is_none() && Check::of(self, fields([])).is_write()
     }
 
     pub(crate) fn call_json<'a>(
@@ -35,7 +30,7 @@ impl Operation {
         input: &'a Value,
     ) -> BoxFuture<'a, Result<String, Fault>> {
         let call = self.json.expect("the operation takes JSON").call;
-        if !self.is_transaction(api) {
+        if !self.is_transaction() {
             return call(api, input);
         }
         Box::pin(transaction(api, move |api| {
@@ -49,7 +44,7 @@ impl Operation {
         incoming: Incoming,
     ) -> BoxFuture<'a, Result<Messages<Bytes>, Status>> {
         let call = self.grpc.expect("the operation is a gRPC method").call;
-        if !self.is_transaction(api) {
+        if !self.is_transaction() {
             return call(api, incoming);
         }
         let request = incoming.first;

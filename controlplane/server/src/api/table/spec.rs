@@ -60,8 +60,6 @@ pub(crate) enum Direct {
     Wrapper,
     /// Its permissions depend on the request, but it never writes.
     OnlyReads,
-    /// Only while a server is older than 0.5.0, which cannot check that a revision's number is still free.
-    BeforeFormat14,
 }
 
 const fn spec(source: Source, access: Access, role: MinimumRole) -> Spec {
@@ -145,7 +143,7 @@ impl Spec {
         }
     }
 
-    /// The console also accepts the action that it checked for this operation in version 0.2.0.
+    /// The console also accepts this AWS action for the operation, and obeys a policy that denies it.
     pub(crate) const fn or_in_console(self, alias: fn(&Value) -> Check) -> Self {
         Self {
             console_alias: Some(alias),

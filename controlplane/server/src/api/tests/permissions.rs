@@ -37,7 +37,7 @@ pub(super) async fn user(
 }
 
 #[tokio::test]
-async fn the_console_accepts_the_action_of_ctl_and_the_one_it_used_to_check() {
+async fn the_console_accepts_the_action_of_ctl_and_its_aws_alias() {
     let server = Server::start().await;
     let (own, alias) = ("roadstead:ListActions", "ecs:DescribeClusters");
     for (name, allowed, denied, expected) in [

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use roadstead_core::state::service::RolloutState;
-use roadstead_core::{ClusterState, Command, format, no_effect};
+use roadstead_core::{ClusterState, Command, no_effect};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
@@ -274,7 +274,6 @@ async fn an_old_task_cannot_renew_its_protection_once_its_replacement_is_protect
         until: Some(later),
         at: None,
     };
-    assert_eq!(format::unknown_to(12, &command), None);
     state.apply(command).unwrap();
     assert_eq!(state.tasks[&old].protected_until, Some(later));
 }

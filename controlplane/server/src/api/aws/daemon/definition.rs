@@ -18,7 +18,7 @@ use crate::error::ApiError;
 operations! {
     [aws(Ecs)] {
         RegisterDaemonTaskDefinition: register,
-            write(InAnyCluster(Operator)).on(&[on::ecs::daemon_family]).also(needs::to_register_daemon).direct(BeforeFormat14);
+            write(InAnyCluster(Operator)).on(&[on::ecs::daemon_family]).also(needs::to_register_daemon);
         DescribeDaemonTaskDefinition: describe, read(InAnyCluster(Viewer)).on(&[on::ecs::daemon_definition]);
         ListDaemonTaskDefinitions: list, read(InAnyCluster(Viewer));
         DeleteDaemonTaskDefinition: delete, write(Global(Operator)).on(&[on::ecs::daemon_definition]);

@@ -77,7 +77,7 @@ pub(in crate::api) fn of_subnet(state: &ClusterState, subnet: &Subnet) -> String
     default.map_or_else(|| subnet.zone.clone(), |zone| zone.name)
 }
 
-/// Accepts any zone name, because the zone's hosts may join later. Also accepts the IDs of version 0.3.0, such as `az1`.
+/// Accepts any zone name, because the zone's hosts may join later.
 pub(super) fn requested(
     state: &ClusterState,
     name: Option<&str>,
@@ -86,11 +86,10 @@ pub(super) fn requested(
     let Some(id) = id else {
         return Ok(name.map(str::to_owned));
     };
-    let mut listed = zones(state).into_iter().zip(1..);
-    let listed = listed.find(|(zone, number)| zone.id == id || format!("az{number}") == id);
+    let listed = zones(state).into_iter().find(|zone| zone.id == id);
     let mut others = ('a'..='z').map(|letter| format!("{}{letter}", state.identity.region));
     let other = others.find(|name| aws_id(name).as_deref() == Some(id));
-    match (name, listed.map(|(zone, _)| zone.name).or(other)) {
+    match (name, listed.map(|zone| zone.name).or(other)) {
         (None, Some(name)) => Ok(Some(name)),
         _ => Err(invalid(
             "Specify either AvailabilityZone, or an AvailabilityZoneId that DescribeAvailabilityZones lists.",

@@ -34,7 +34,7 @@ pub(super) async fn create(
     let state = api.read().await?;
     // An existing cluster is left unchanged.
     let is_new = state.active_cluster(&name).is_err();
-    if is_new && !api.node.has_member_before_format(12) {
+    if is_new {
         commands.push(Command::SetBorrowsHosts {
             cluster: name.clone(),
             borrows: true,

@@ -116,11 +116,7 @@ pub(in crate::api) async fn update(
         .as_ref()
         .filter(|_| update.rolls_back)
     {
-        // An older server cannot restore images. That must not block a rollback to another revision during an upgrade.
-        let is_current = *revision == service.spec.task_definition;
-        if is_current || !api.node.has_member_before_format(12) {
-            update.images = service.rollback_images(revision).to_vec();
-        }
+        update.images = service.rollback_images(revision).to_vec();
     }
     let connect = request.service_connect_configuration.as_ref();
     update.settings.service_connect = discovery::service_connect(&state, &id.cluster, connect)?;

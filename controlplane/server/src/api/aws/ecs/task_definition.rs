@@ -37,18 +37,9 @@ pub(super) async fn register(
     definition.check()?;
     definition.check_priority()?;
     definition.resolve_file_systems(&api.newest())?;
-    // An older server would drop `empty_fields`.
-    definition.empty_fields = api
-        .context
+    definition
         .empty_fields
-        .clone()
-        .filter(|_| !api.node.has_member_before_format(12));
-    // Readiness by ports starts once all servers are upgraded. Until then, a Compose file with `expose` must still deploy.
-    if let Some(extensions) = &mut definition.extensions
-        && api.node.has_member_before_format(14)
-    {
-        extensions.exposed_ports.clear();
-    }
+        .clone_from(&api.context.empty_fields);
     let content = definition.clone();
     let state = api
         .write(Command::RegisterTaskDefinition {

@@ -136,8 +136,7 @@ pub(crate) async fn protect(
     let command = Command::ProtectTasks {
         tasks: tasks.clone(),
         until,
-        // An older server has no limit, and all servers must reach the same result.
-        at: api.node.has_format_13().then_some(now),
+        at: Some(now),
     };
     let state = api.write(command).await?;
     let is_blocked = |id: &mut TaskId| {

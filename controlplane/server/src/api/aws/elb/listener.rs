@@ -1,7 +1,7 @@
 //! Operations on listeners.
 
 use roadstead_core::id::ListenerRef;
-use roadstead_core::state::load_balancer::{ListenerAttribute, ListenerAttributes};
+use roadstead_core::state::load_balancer::{ListenerAttribute, ListenerAttributes, TlsPolicy};
 use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::weights::Weights;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
@@ -15,7 +15,7 @@ use roadstead_proto::elb::{
     RemoveListenerCertificatesRequest, RemoveListenerCertificatesResponse,
 };
 
-use super::{action, report, tls_policy};
+use super::{action, report};
 use crate::api::Api;
 use crate::api::aws::elb::tags;
 use crate::convert::{listener as convert, listener_attribute, name, protocol, within};
@@ -33,13 +33,12 @@ pub(super) async fn create(
     };
     let protocol = wanted.create()?;
     if let Some(name) = &request.ssl_policy {
-        tls_policy::check(api, name, &protocol).await?;
+        TlsPolicy::from_request(name, &protocol)?;
     }
     let load_balancer = name::load_balancer(request.load_balancer_arn.as_deref())?;
     let port = port(request.port.unwrap_or_default())?;
     let default = action::read(api, &load_balancer, &request.default_actions, None).await?;
     let mut attributes = listener_attribute::from_proto(&request.attributes)?;
-    tls_policy::check_attributes(api, &attributes).await?;
     attributes.extend(request.ssl_policy.map(ListenerAttribute::SslPolicy));
     ListenerAttributes::default().changed(attributes.clone())?;
     if request.share_port == Some(true) || shares_ports(api) {
@@ -75,7 +74,7 @@ pub(super) async fn create(
 
 /// In AWS every load balancer has its own ports. `ctl` keeps rejecting a taken port, as Docker does, unless it is asked to share.
 fn shares_ports(api: &Api) -> bool {
-    api.context.dialect.is_aws() && !api.node.has_member_before_format(12)
+    api.context.dialect.is_aws()
 }
 
 fn port(given: i32) -> Result<u16, Rejection> {
@@ -178,11 +177,10 @@ async fn changed(api: &Api, request: ModifyListenerRequest) -> Result<Listener, 
         // Clients repeat the stored name with every change, and an earlier version may have stored any name.
         if listener.attributes.ssl_policy.as_ref() != Some(name) {
             let protocol = wanted.modify(&listener.protocol)?;
-            tls_policy::check(api, name, protocol.as_ref().unwrap_or(&listener.protocol)).await?;
+            TlsPolicy::from_request(name, protocol.as_ref().unwrap_or(&listener.protocol))?;
         }
     }
     let mut attributes = listener_attribute::from_proto(&request.attributes)?;
-    tls_policy::check_attributes(api, &attributes).await?;
     attributes.extend(request.ssl_policy.map(ListenerAttribute::SslPolicy));
     let port = request.port.map(port).transpose()?;
     attributes

@@ -26,9 +26,6 @@ impl Manager {
         let author = api.context.to_author(&state);
         let role = match role.filter(|_| !author.has_full_access()) {
             None => Err(None),
-            Some(_) if !api.node.has_format_14() => {
-                Err(Some("a server is older than 0.5.0".to_owned()))
-            }
             Some(role) => {
                 infrastructure::pass(&state, api.context.actor(&author), role, id).map_err(Some)
             }

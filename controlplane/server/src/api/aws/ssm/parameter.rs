@@ -49,19 +49,18 @@ pub(super) async fn put(
     let kind = kind.map(convert::kind).transpose()?;
     let sealed_as = sealing::parameter(&name);
     let key = key_for(&*api.read().await?, &name, kind, request.key_id.as_deref())?;
-    let has_format_13 = api.node.has_format_13();
     let caller = api.context.caller.arn(&api.newest());
     let parameter = NewParameter {
         written,
         kind,
         description: request.description,
         value: kms::seal(api, key.as_ref(), &sealed_as, value.as_bytes()).await?,
-        keeps_history: !api.node.has_member_before_format(12),
-        changed_by: has_format_13.then_some(caller),
+        keeps_history: true,
+        changed_by: Some(caller),
         declared: DeclaredParameterSettings {
             tier: request.tier,
             key_id: request.key_id,
-            data_type: request.data_type.filter(|_| has_format_13),
+            data_type: request.data_type,
         },
     };
     let overwrite = request.overwrite.unwrap_or(false);
@@ -93,8 +92,8 @@ pub(super) async fn put(
     })
 }
 
-/// Version 0.2.0 accepted any `KeyId`. An unknown one therefore selects the control plane's key, and `ctl doctor` lists it, unless
-/// that would take the parameter away from a KMS key.
+/// An unknown `KeyId` selects the control plane's key, and `ctl doctor` lists it, unless that would take the parameter away from a
+/// KMS key.
 fn key_for(
     state: &ClusterState,
     name: &ParameterName,

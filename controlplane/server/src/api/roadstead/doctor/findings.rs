@@ -112,7 +112,12 @@ pub(super) fn of(
         }
         let Some(facts) = &role.facts else {
             if role.trouble.is_none() {
-                findings.add(Severity::Warning, "versions", "it does not accept commands, so it was not checked", "It is starting, or runs an older version that does not renew its certificate. If it is older, install the latest package on its host.");
+                findings.add(
+                    Severity::Warning,
+                    "versions",
+                    "it does not accept commands, so it was not checked",
+                    "It may still be starting. If this warning remains, check its journal.",
+                );
             }
             continue;
         };

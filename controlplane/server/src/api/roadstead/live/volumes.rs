@@ -2,7 +2,7 @@
 
 use roadstead_core::id::VolumeId;
 use roadstead_core::state::volume::{DeletedVolume, VolumeChange};
-use roadstead_core::{ClusterState, Command, Rejection};
+use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::console::{
     self as wire, ListVolumesRequest, ListVolumesResponse, RemoveVolumeRequest,
     RemoveVolumeResponse, Volume,
@@ -92,12 +92,7 @@ pub(in crate::api) async fn remove(
         api.command(VolumeChange::Purge(id, files).at(at)).await?;
         return Ok(RemoveVolumeResponse::default());
     }
-    let command = if api.node.has_member_before_format(13) {
-        Command::RemoveVolume { id: id.clone(), at }
-    } else {
-        VolumeChange::Delete(id.clone()).at(at)
-    };
-    let state = api.write(command).await?;
+    let state = api.write(VolumeChange::Delete(id.clone()).at(at)).await?;
     let deleted = state
         .deleted_volumes()
         .find(|deleted| deleted.id == id && deleted.deleted_at == at);

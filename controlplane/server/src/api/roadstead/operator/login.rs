@@ -95,7 +95,7 @@ async fn begin_on_device(
 ) -> Result<BeginLoginResponse, Status> {
     if provider.device_endpoint.is_empty() {
         return Err(Status::failed_precondition(
-            "the identity provider has no device flow; run `ctl login --flow browser` with version 0.5.0 or later",
+            "the identity provider has no device flow; run `ctl login --flow browser`",
         ));
     }
     let answer: Answer = post(

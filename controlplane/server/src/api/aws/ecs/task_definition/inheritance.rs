@@ -1,6 +1,6 @@
 //! Gives a new revision the extensions that its client cannot see.
 //!
-//! AWS clients and `ctl` 0.2.0 register a copy with only the fields that they know, which must not remove a task from its networks. But
+//! AWS clients register a copy with only the fields that they know, which must not remove a task from its networks. But
 //! an operator of any cluster can add a revision to any family, and an extension can run a command beside the new revision's secrets.
 
 use roadstead_core::state::document::{DocumentKind, project};
