@@ -3,17 +3,16 @@
 //! A record is written durably and atomically before a container is created, so it survives an agent crash or a power
 //! failure. The record and logs outlive the task, so that users can investigate failures.
 //!
-//! Each record is also written in the legacy unversioned format, so that an older agent finds its containers after a
-//! rollback. If an older agent has since updated that copy, it takes precedence.
+//! Agents up to version 0.5.0 left an unversioned `record.json`, alone or beside `task.json`. It is still read, and the
+//! task's next write deletes it.
 
 mod advanced;
 mod definition;
 mod record;
 
 use std::collections::BTreeMap;
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs::{self, File};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -136,29 +135,17 @@ impl Records {
         self.revision.fetch_add(1, Ordering::SeqCst);
 
         let directory = self.task(&task.definition.id);
-        let (path, old_path) = (directory.join(RECORD), directory.join(LEGACY_RECORD));
-        let record = Record::from(task);
-        let write = |path: &Path, record: &Record, to: fn(&Path, &[u8]) -> io::Result<()>| {
-            let bytes = serde_json::to_vec(record).map_err(io::Error::from);
-            bytes
-                .and_then(|bytes| to(path, &bytes))
-                .map_err(|cause| RecordError {
-                    operation: "write",
-                    path: path.to_owned(),
-                    cause,
-                })
-        };
-        let old_shape = record.clone().into_legacy_format(RECORD);
-        if matches!(parse(&old_path), Ok(Some(last)) if !last.has_newer()) {
-            // An older agent wrote the legacy record. Replace it durably, because it would take precedence if it
-            // reappeared after a power failure. The versioned record is even older, so delete it first or it could be
-            // mistaken for the new legacy record's counterpart.
-            remove(&path)?;
-            write(&old_path, &old_shape, durable::replace)?;
-            return write(&path, &record, durable::replace);
-        }
-        write(&path, &record, durable::replace)?;
-        write(&old_path, &old_shape, replace_without_sync)
+        let path = directory.join(RECORD);
+        serde_json::to_vec(&Record::from(task))
+            .map_err(io::Error::from)
+            .and_then(|bytes| durable::replace(&path, &bytes))
+            .map_err(|cause| RecordError {
+                operation: "write",
+                path,
+                cause,
+            })?;
+
+        remove_legacy_record(&directory)
     }
 
     /// Reads a task's record, or returns `None` if there is none.
@@ -176,7 +163,7 @@ impl Records {
     pub(crate) fn forget(&self, task: &TaskId) -> Result<(), RecordError> {
         let path = self.task(task);
         remove(&path.join(RECORD))?;
-        remove(&path.join(LEGACY_RECORD))?;
+        remove_legacy_record(&path)?;
         let removed = fs::remove_dir_all(&path);
         self.revision.fetch_add(1, Ordering::SeqCst);
 
@@ -229,7 +216,7 @@ fn read(directory: &Path) -> Result<Option<Task>, RecordError> {
     let record = parse(&directory.join(RECORD));
     let old_shape = parse(&directory.join(LEGACY_RECORD));
     let record = match (record, old_shape) {
-        (Ok(Some(record)), Ok(Some(newer))) if !newer.has_newer() => record.overtaken_by(newer),
+        (Ok(Some(record)), Ok(Some(newer))) if !newer.is_copy() => record.overtaken_by(newer),
         (Ok(Some(record)), _) | (Ok(None) | Err(_), Ok(Some(record))) => record,
         (Ok(None), Ok(None)) => return Ok(None),
         (Err(error), Ok(None) | Err(_)) | (Ok(None), Err(error)) => return Err(error),
@@ -289,13 +276,18 @@ fn remove(path: &Path) -> Result<(), RecordError> {
     }
 }
 
-/// Replaces a file without fsync. The file is only a fallback for the durable record next to it.
-fn replace_without_sync(path: &Path, contents: &[u8]) -> io::Result<()> {
-    let draft = path.with_extension("new");
-    let mut options = OpenOptions::new();
-    let options = options.write(true).create(true).truncate(true).mode(0o600);
-    options.open(&draft)?.write_all(contents)?;
-    fs::rename(&draft, path)
+/// Deletes the unversioned record durably, because it could override later writes if it reappeared after a power failure.
+fn remove_legacy_record(directory: &Path) -> Result<(), RecordError> {
+    let path = directory.join(LEGACY_RECORD);
+    let removed = fs::remove_file(&path).and_then(|()| File::open(directory)?.sync_all());
+    match removed {
+        Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(RecordError {
+            operation: "remove",
+            path,
+            cause,
+        }),
+        Ok(()) | Err(_) => Ok(()),
+    }
 }
 
 #[cfg(test)]

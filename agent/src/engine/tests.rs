@@ -132,7 +132,7 @@ async fn a_task_that_failed_keeps_its_record_until_it_is_forgotten() {
     bench.status("STOPPED").await;
     bench.desire(vec![]);
     bench.reports(<[_]>::is_empty).await;
-    let record = bench.directory.path().join("a1/record.json");
+    let record = bench.directory.path().join("a1/task.json");
     assert!(record.exists());
 
     bench.desire(vec![stopped(desired("a1", &["web"]))]);
@@ -355,9 +355,7 @@ async fn containers_are_ended_without_a_record_but_not_because_it_is_unreadable(
         .await;
     let path = bench.directory.path().to_owned();
     std::fs::remove_dir_all(path.join("a1")).unwrap();
-    for file in ["task.json", "record.json"] {
-        std::fs::write(path.join("b2").join(file), "{").unwrap();
-    }
+    std::fs::write(path.join("b2/task.json"), "{").unwrap();
     let mut gone: Vec<DesiredTask> = both.into_iter().map(stopped).collect();
     gone[0].task_id = "c3".into();
     bench.desire(gone);

@@ -16,7 +16,7 @@ pub(crate) const SERVERS: &str = "sent";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Position {
-    /// The file that was read last, and the offset in it. Only logs without headers, and older agents, need these.
+    /// The file that was read last, and the offset in it. Only logs without headers need these.
     file: Identity,
     offset: u64,
     /// The offset in the whole log.

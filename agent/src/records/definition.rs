@@ -71,7 +71,6 @@ container! {
         user: Option<String>,
         health_check: Option<HealthCheck>,
         stop_timeout: Option<i32>,
-        // The legacy format omits the following fields, because its readers reject unknown fields.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         log_configuration: Option<LogConfiguration>,
         #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -116,16 +115,5 @@ container! {
 impl AdvancedParameters {
     fn is_empty(&self) -> bool {
         *self == Self::default()
-    }
-}
-
-impl ContainerDefinition {
-    /// Clears the fields that the legacy format lacks.
-    pub(super) fn clear_non_legacy_fields(&mut self) {
-        self.log_configuration = None;
-        self.docker_labels.clear();
-        self.readonly_root_filesystem = None;
-        self.working_directory = None;
-        self.advanced = AdvancedParameters::default();
     }
 }

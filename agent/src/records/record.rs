@@ -44,9 +44,8 @@ pub(super) struct Record {
     removed: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     readiness: Option<Readiness>,
-    /// Legacy format only: the file name of the versioned record. Older agents drop this field when they write, so a
-    /// legacy record without it is newer than the versioned one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// Set in a legacy record that is a copy of the versioned one. A legacy record without it was written last.
+    #[serde(default, skip_serializing)]
     beside: Option<String>,
 }
 
@@ -62,7 +61,6 @@ struct Definition {
     network_mode: NetworkMode,
     cpu_units: u32,
     memory_mib: u32,
-    // The legacy format omits the following fields.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     volumes: Vec<Volume>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -96,7 +94,6 @@ struct Container {
     health: Option<Health>,
     #[serde(default, skip_serializing_if = "StatusChecks::is_empty")]
     status: StatusChecks,
-    /// Omitted from the legacy format.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     restarts: bool,
 }
@@ -116,35 +113,8 @@ impl Record {
         }
     }
 
-    /// Converts to the legacy format by dropping everything that unversioned agents do not support. Such an agent can
-    /// then find its containers and manage them on a best-effort basis.
-    pub(super) fn into_legacy_format(mut self, beside: &str) -> Self {
-        self.version = None;
-        self.readiness = None;
-        // An older agent assumes one namespace per container. The first container's is the shared one, and is removed
-        // with that container.
-        match self.definition.network_mode {
-            NetworkMode::Awsvpc => self.definition.network_mode = NetworkMode::Bridge,
-            NetworkMode::None => self.definition.network_mode = NetworkMode::Host,
-            NetworkMode::Bridge | NetworkMode::Host => {}
-        }
-        self.definition.volumes.clear();
-        self.definition.file_systems.clear();
-        self.definition.volume_generations.clear();
-        self.definition.pid_mode = Sharing::Own;
-        self.definition.ipc_mode = Sharing::Own;
-        self.definition.assigned_address = None;
-        self.definition.gpus.clear();
-        self.beside = Some(beside.to_owned());
-        for container in &mut self.containers {
-            container.definition.clear_non_legacy_fields();
-            container.restarts = false;
-        }
-        self
-    }
-
     /// Returns whether this legacy record was written together with the versioned record.
-    pub(super) fn has_newer(&self) -> bool {
+    pub(super) fn is_copy(&self) -> bool {
         self.beside.is_some()
     }
 

@@ -33,6 +33,13 @@ impl Bench {
         serde_json::from_slice(&fs::read(self.path(task, file)).unwrap()).unwrap()
     }
 
+    /// Returns a task's record in the unversioned format.
+    fn legacy_json(&self, task: &str) -> Value {
+        let mut record = self.json(task, RECORD);
+        record.as_object_mut().unwrap().remove("version");
+        record
+    }
+
     fn only_task(&self) -> Task {
         let kept = self.records.load().unwrap();
         assert!(kept.unreadable.is_empty(), "{:?}", kept.unreadable);
@@ -80,7 +87,7 @@ fn what_is_left_of_a_forgotten_task_is_removed() {
 }
 
 #[test]
-fn a_record_without_a_version_is_read_and_written_back_in_its_shape() {
+fn a_record_without_a_version_is_read_and_replaced_by_a_versioned_one() {
     for text in [RUNNING, STOPPED] {
         let bench = Bench::new();
         let before: Value = serde_json::from_str(text).unwrap();
@@ -89,22 +96,11 @@ fn a_record_without_a_version_is_read_and_written_back_in_its_shape() {
         let task = bench.only_task();
         assert_eq!(task.definition.id.as_str(), id);
         bench.records.keep(&task).unwrap();
-        assert_eq!(bench.json(&id, RECORD)["version"], 2);
-        let mut after = bench.json(&id, LEGACY_RECORD);
-        assert_eq!(after["beside"].take(), RECORD);
+        assert!(!bench.path(&id, LEGACY_RECORD).exists());
+        let mut after = bench.json(&id, RECORD);
+        assert_eq!(after["version"].take(), 2);
         assert_eq!(meaning(after), meaning(before));
         assert_eq!(bench.only_task(), task);
-    }
-}
-
-#[test]
-fn the_old_shape_has_nothing_that_its_readers_refuse() {
-    let bench = Bench::new();
-    bench.records.keep(&fixture::full("a1")).unwrap();
-    let definition = |file| bench.json("a1", file)["containers"][0]["definition"].clone();
-    for member in ["logConfiguration", "dockerLabels"] {
-        assert!(definition(RECORD).get(member).is_some(), "{member}");
-        assert!(definition(LEGACY_RECORD).get(member).is_none(), "{member}");
     }
 }
 
@@ -113,8 +109,8 @@ fn what_an_older_agent_wrote_last_counts_but_not_about_what_never_changes() {
     let bench = Bench::new();
     let mut task = fixture::full("a1");
     bench.records.keep(&task).unwrap();
-    let mut older = bench.json("a1", LEGACY_RECORD);
-    older.as_object_mut().unwrap().remove("beside");
+    let mut older = bench.legacy_json("a1");
+    older["containers"][0]["definition"]["dockerLabels"] = json!({});
     older["wanted"] = json!("Stopped");
     older["containers"][0]["phase"] = json!("Stopped");
     bench.write("a1", LEGACY_RECORD, &older.to_string());
@@ -128,13 +124,20 @@ fn what_an_older_agent_wrote_last_counts_but_not_about_what_never_changes() {
 }
 
 #[test]
-fn one_of_both_records_is_enough() {
-    for torn in [RECORD, LEGACY_RECORD] {
-        let bench = Bench::new();
-        let task = fixture::task("a1", &["web"]);
+fn a_legacy_copy_never_overrides_the_record_and_is_deleted_by_the_next_write() {
+    let bench = Bench::new();
+    let task = fixture::task("a1", &["web"]);
+    bench.records.keep(&task).unwrap();
+    let mut copy = bench.legacy_json("a1");
+    copy["beside"] = json!(RECORD);
+    copy["wanted"] = json!("Stopped");
+
+    for text in [copy.to_string().as_str(), "{\"defi"] {
+        bench.write("a1", LEGACY_RECORD, text);
+        assert_eq!(bench.only_task(), task);
+
         bench.records.keep(&task).unwrap();
-        bench.write("a1", torn, "{\"defi");
-        assert_eq!(bench.only_task(), task, "{torn}");
+        assert!(!bench.path("a1", LEGACY_RECORD).exists());
     }
 }
 

@@ -123,12 +123,7 @@ impl ImageRetention {
             cluster: self.cluster.clone(),
         };
         let answer = timeout(DEADLINE, client.list_needed_images(request)).await;
-        let images = match answer? {
-            Ok(answer) => answer.into_inner().images,
-            // A control plane that is older than this agent.
-            Err(status) if status.code() == tonic::Code::Unimplemented => Vec::new(),
-            Err(status) => return Err(status.into()),
-        };
+        let images = answer??.into_inner().images;
         let names = images.iter().filter_map(|name| complete_name(name));
         Ok(names.collect())
     }

@@ -14,7 +14,7 @@ use roadstead_client::proto::agent::{KeepLogsRequest, LogPart};
 use roadstead_client::{Backoff, tick, with_causes};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout, timeout_at};
-use tonic::{Code, Status};
+use tonic::Status;
 use tracing::{debug, warn};
 
 use crate::logs::activity::Activity;
@@ -50,7 +50,8 @@ pub(super) async fn run(
     // The positions that a full disk has rejected.
     let mut unsaved = BTreeMap::new();
     let mut activity = Activity::default();
-    for turn in 0_usize.. {
+    let mut turn = 0_usize;
+    loop {
         let (requested, records, known) =
             (*flush.borrow_and_update(), records.clone(), unsaved.clone());
         if requested != flushed {
@@ -59,6 +60,7 @@ pub(super) async fn run(
         }
         let read = blocking(move || Ok((unsent(&records, &mut activity, turn, &known)?, activity)));
         let batch;
+        turn = turn.wrapping_add(1);
         (batch, activity) = read.await.unwrap_or_else(|error| {
             warn!(%error, "cannot list the containers' logs");
             Default::default()
@@ -77,8 +79,6 @@ pub(super) async fn run(
                 .unwrap_or_else(|_| Err(Status::deadline_exceeded("no response")))
             {
                 Ok(response) => forwarding.configure(response.into_inner().forwarding),
-                // Version 0.1.0 stores no logs.
-                Err(status) if status.code() == Code::Unimplemented => break,
                 Err(status) => {
                     debug!(
                         reason = with_causes(&status),
@@ -99,7 +99,6 @@ pub(super) async fn run(
             drop(timeout_at(tick::next(INTERVAL), flush.changed()).await);
         }
     }
-    std::future::pending().await
 }
 
 /// Starts with another container each turn, so that a noisy one cannot starve the others.

@@ -134,11 +134,9 @@ async fn containers_outlive_an_agent_that_cannot_read_their_record() {
     let pid = instance.pids(&name)[0].clone();
     instance.kill_agent();
     let directory = instance.config.data_dir.join("tasks").join(id(1));
-    for file in ["task.json", "record.json"] {
-        let record = std::fs::read_to_string(directory.join(file)).unwrap();
-        let of_another_agent = record.replace("\"wanted\"", "\"unheard-of\"");
-        std::fs::write(directory.join(file), of_another_agent).unwrap();
-    }
+    let record = std::fs::read_to_string(directory.join("task.json")).unwrap();
+    let of_another_agent = record.replace("\"wanted\"", "\"unheard-of\"");
+    std::fs::write(directory.join("task.json"), of_another_agent).unwrap();
     instance.control_plane.forget();
     // The containers keep running even when they are no longer desired.
     let other = task(2, vec![container("one", "sleep 600")]);

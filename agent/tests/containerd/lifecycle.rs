@@ -269,7 +269,7 @@ async fn the_log_of_a_crashed_task_can_be_read_after_the_task_has_left() {
     instance.control_plane.desire(vec![]);
     instance.control_plane.gone(&id(1)).await;
     let directory = instance.config.data_dir.join("tasks").join(id(1));
-    let record = std::fs::metadata(directory.join("record.json")).unwrap();
+    let record = std::fs::metadata(directory.join("task.json")).unwrap();
     assert_eq!(record.permissions().mode() & 0o777, 0o600);
     // The log is still available after an agent restart.
     instance.kill_agent();

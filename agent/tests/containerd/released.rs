@@ -1,4 +1,4 @@
-//! Upgrade from, and rollback to, an agent that predates versioned records.
+//! Upgrade from, and rollback to, the agent of the previous release.
 
 use std::path::PathBuf;
 
@@ -8,7 +8,7 @@ use roadstead_client::proto::ecs::ContainerDefinition;
 use crate::instance::{Instance, get, until};
 use crate::tasks::{container, id, stopped, task, web};
 
-/// The path of a `ctl` of commit d64d75d, which `tests/tools/released.sh` builds.
+/// The path of the previous release's `ctl`, which `tests/tools/released.sh` builds.
 const RELEASED: &str = "ROADSTEAD_RELEASED_CTL";
 
 #[tokio::test]
@@ -28,7 +28,7 @@ async fn containers_outlive_an_upgrade_and_the_way_back() {
     instance.control_plane.forget();
     instance.start_agent();
     assert_eq!(reached(&instance, 1).await, first);
-    // Use features that the old agent does not support.
+    // The released agent must also adopt a task that only this agent has recorded.
     let labelled = ContainerDefinition {
         docker_labels: [("team".to_owned(), "one".to_owned())].into(),
         ..web()

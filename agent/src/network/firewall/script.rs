@@ -25,8 +25,7 @@ pub(super) fn leading_to(
 /// Returns the script for the table, without ports. Chains are flushed and refilled in one transaction, so a live table
 /// is replaced atomically.
 ///
-/// Older agents masquerade a single subnet in the chain `outgoing`. After a rollback, an older agent recreates that
-/// chain and ignores `leaving`, so containers in other subnets retain outbound access.
+/// The table outlives the agent, so it may still have an older agent's masquerading chain `outgoing`, which is deleted.
 pub(super) fn rules(
     table: &str,
     bridge: &str,

@@ -225,7 +225,7 @@ impl Containerd {
         spec: Any,
     ) -> Result<bool, RuntimeError> {
         let id = attempt.id;
-        // Each start chooses its own runtime. After a downgrade, an agent up to version 0.3.0 restarts the container with this one.
+        // The record names the default runtime. Each start chooses its own.
         let options = self.shim_options(launch, &self.oci_runtime);
         let options = options.map_err(|error| attempt.failed(Step::Create, error.into()))?;
         let record = record(launch, options, spec);
