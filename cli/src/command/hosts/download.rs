@@ -123,7 +123,7 @@ pub(super) fn version(text: &str) -> Result<String, String> {
             .all(|next| next.is_ascii_alphanumeric() || ".-".contains(next));
     is_valid
         .then(|| version.to_owned())
-        .ok_or_else(|| "expected a version, such as 0.4.0".to_owned())
+        .ok_or_else(|| "expected a version, such as 0.6.0".to_owned())
 }
 
 /// Returns the point in a PEM file, or in its Base64 text alone.

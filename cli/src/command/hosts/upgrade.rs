@@ -5,6 +5,7 @@
 
 mod binaries;
 mod order;
+mod versions;
 
 use std::fs::File;
 use std::io::Read as _;
@@ -24,7 +25,7 @@ use tokio::time::{Instant, sleep};
 
 use super::role_reports::{self, name};
 use binaries::Binary;
-use order::{has, plan, rollback_blocker};
+use order::{check_ready, has, plan, rollback_blocker};
 
 const PART: u64 = 1 << 20;
 /// How long after this command's own timeout a role rolls back automatically.
@@ -36,12 +37,13 @@ const TIME_TO_RECONNECT: Duration = Duration::from_secs(15);
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Take a backup first. Roles are upgraded in this order: followers, the leader, load balancers, agents.
+Every role must run version 0.5.0 or later.
 
 Each role stores the new binary in its data directory. The installed `ctl` is not changed, and takes
 over again when a package replaces it.
 
 Examples:
-  ctl upgrade --to 0.4.0 --dry-run
+  ctl upgrade --to 0.6.0 --dry-run
   ctl upgrade --binary ./ctl")]
 #[command(group = clap::ArgGroup::new("source").args(["binary", "to"]).required(true))]
 pub(crate) struct Upgrade {
@@ -52,12 +54,7 @@ pub(crate) struct Upgrade {
     #[arg(long, value_name = "VERSION", value_parser = super::download::version)]
     to: Option<String>,
     /// Timeout for each role to become healthy, up to 30m.
-    #[arg(
-        long,
-        alias = "patience",
-        default_value = "2m",
-        value_name = "DURATION"
-    )]
+    #[arg(long, default_value = "2m", value_name = "DURATION")]
     timeout: String,
     /// How long each role must stay healthy before the next is upgraded, up to 25m.
     #[arg(long, default_value = "5s", value_name = "DURATION")]
@@ -89,12 +86,16 @@ pub(crate) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
             "--timeout must be at most 30m, and --settle at most 25m".to_owned(),
         ));
     }
+    if let Some(version) = &upgrade.to {
+        versions::check_target(version).map_err(|why| not_upgraded(&why))?;
+    }
+
     let roles = Box::pin(inspect(connection, run.timeout)).await?;
+    check_ready(&roles).map_err(|why| not_upgraded(&why))?;
     if let Some(version) = &upgrade.to {
         binaries = Box::pin(binaries::download(&roles, version)).await?;
     }
-    let planned = plan(&roles, &binaries)
-        .map_err(|why| Error::InvalidInput(format!("nothing was upgraded: {why}")))?;
+    let planned = plan(&roles, &binaries).map_err(|why| not_upgraded(&why))?;
     let names = Vec::from_iter(planned.iter().map(|(role, _)| name(role)));
     if upgrade.dry_run {
         return connection.show(&json!({"planned": names}), |_| {
@@ -129,6 +130,10 @@ pub(crate) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
     })
 }
 
+fn not_upgraded(reason: &str) -> Error {
+    Error::InvalidInput(format!("nothing was upgraded: {reason}"))
+}
+
 /// Inspects all roles, and also their binaries if all are healthy. On a slow host, computing the first digest can take
 /// more than one poll.
 async fn inspect(connection: &Connection, timeout: Duration) -> Result<Vec<RoleReport>, Error> {
@@ -147,7 +152,7 @@ async fn inspect(connection: &Connection, timeout: Duration) -> Result<Vec<RoleR
     inspect_until_healthy(connection, request, timeout).await
 }
 
-/// Polls until all roles are healthy or `limit` expires, and returns the last result.
+/// Polls until all roles are healthy or `limit` expires, and returns the last result. Fails at once if a role is too old.
 async fn inspect_until_healthy(
     connection: &Connection,
     request: InspectHostsRequest,
@@ -156,6 +161,7 @@ async fn inspect_until_healthy(
     let deadline = Instant::now() + limit;
     loop {
         let roles = role_reports::inspect(connection, request.clone()).await?;
+        versions::check_running(&roles).map_err(|why| not_upgraded(&why))?;
         match roles.iter().find_map(role_reports::trouble) {
             Some(trouble) if Instant::now() < deadline => eprintln!("waiting for {trouble}"),
             Some(_) | None => return Ok(roles),

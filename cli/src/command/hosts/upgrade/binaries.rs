@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use roadstead_base::checksum::digest_of;
-use roadstead_client::proto::console::RoleReport;
+use roadstead_client::proto::console::{RoleFacts, RoleReport};
 use tempfile::{NamedTempFile, TempPath};
 
 use crate::command::hosts::download::Source;
@@ -58,41 +58,29 @@ pub(super) async fn download(roles: &[RoleReport], version: &str) -> anyhow::Res
     Ok(binaries)
 }
 
-/// An unknown architecture matches any other. The role still checks that the binary runs before it switches.
+/// A binary of unknown architecture matches every role. The role still checks that the binary runs before it switches.
 pub(super) fn choose<'a>(binaries: &'a [Binary], role: &RoleReport) -> Result<&'a Binary, String> {
-    let needed = role
-        .facts
-        .as_ref()
-        .and_then(|facts| facts.architecture.as_deref());
-    let matching = binaries.iter().filter(|binary| {
-        binary
-            .architecture
-            .zip(needed)
-            .is_none_or(|(built, needed)| built == needed)
-    });
-    match (Vec::from_iter(matching).as_slice(), needed) {
-        ([binary], _) => Ok(binary),
-        ([], Some(needed)) => Err(format!(
+    let needed = role.facts.as_ref().map_or("", RoleFacts::architecture);
+    let matching = binaries
+        .iter()
+        .filter(|binary| binary.architecture.is_none_or(|built| built == needed));
+    match Vec::from_iter(matching).as_slice() {
+        [binary] => Ok(binary),
+        [] => Err(format!(
             "{} runs on {needed}; add a --binary for that architecture",
             name(role)
         )),
-        (_, Some(needed)) => Err(format!(
+        _ => Err(format!(
             "--binary names several files for {needed}; pass one for each architecture"
-        )),
-        (_, None) => Err(format!(
-            "{} is too old to report its architecture; pass one --binary, or upgrade it with a package",
-            name(role)
         )),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use roadstead_client::proto::console::RoleFacts;
-
     use super::*;
 
-    fn chosen(built: &[&'static str], needed: Option<&str>) -> Result<String, String> {
+    fn chosen(built: &[&'static str], needed: &str) -> Result<String, String> {
         let binaries = Vec::from_iter(built.iter().map(|name| Binary {
             path: PathBuf::new(),
             digest: (*name).to_owned(),
@@ -100,7 +88,7 @@ mod tests {
             _download: None,
         }));
         let facts = RoleFacts {
-            architecture: needed.map(str::to_owned),
+            architecture: Some(needed.to_owned()),
             ..RoleFacts::default()
         };
         let role = RoleReport {
@@ -114,13 +102,11 @@ mod tests {
     fn each_role_needs_exactly_one_binary() {
         let both = ["x86_64", "aarch64"];
         for name in both {
-            assert_eq!(chosen(&both, Some(name)).unwrap(), name);
-            assert_eq!(chosen(&[name], None).unwrap(), name);
+            assert_eq!(chosen(&both, name).unwrap(), name);
         }
         for (built, needed, message) in [
-            (&both[..1], Some("aarch64"), "runs on aarch64"),
-            (&["x86_64"; 2], Some("x86_64"), "several files"),
-            (&both, None, "too old"),
+            (&both[..1], "aarch64", "runs on aarch64"),
+            (&["x86_64"; 2], "x86_64", "several files"),
         ] {
             let error = chosen(built, needed).unwrap_err();
             assert!(error.contains(message), "{error}");

@@ -5,11 +5,8 @@ use roadstead_client::proto::console::{RoleFacts, RoleReport};
 use super::binaries::{Binary, choose};
 use crate::command::hosts::role_reports::{self, name};
 
-/// Returns the roles that need an upgrade, in order, each with its new binary.
-pub(super) fn plan<'a>(
-    roles: &'a [RoleReport],
-    binaries: &'a [Binary],
-) -> Result<Vec<(&'a RoleReport, &'a Binary)>, String> {
+/// Fails unless an upgrade can start now.
+pub(super) fn check_ready(roles: &[RoleReport]) -> Result<(), String> {
     if let Some(trouble) = roles.iter().find_map(role_reports::trouble) {
         return Err(format!(
             "every role must be healthy first; {trouble}. Run `ctl doctor` for details"
@@ -24,6 +21,14 @@ pub(super) fn plan<'a>(
     if !roles.iter().all(|role| has(role, RoleFacts::restarts)) {
         return Err("to upgrade `ctl dev`, stop it and start the new binary".to_owned());
     }
+    Ok(())
+}
+
+/// Returns the roles that need an upgrade, in order, each with its new binary.
+pub(super) fn plan<'a>(
+    roles: &'a [RoleReport],
+    binaries: &'a [Binary],
+) -> Result<Vec<(&'a RoleReport, &'a Binary)>, String> {
     let mut planned = Vec::new();
     for role in roles {
         let binary = choose(binaries, role)?;
@@ -92,10 +97,10 @@ mod tests {
             ..role("server", "2", "any")
         };
         let goes_back =
-            |now: [_; 3]| rollback_blocker(&server(Some(12)), &now.map(server), false).is_none();
-        assert!(goes_back([None, Some(13), Some(12)]));
-        assert!(!goes_back([Some(13); 3]));
-        assert!(!goes_back([None, Some(13), Some(13)]));
+            |now: [_; 3]| rollback_blocker(&server(Some(14)), &now.map(server), false).is_none();
+        assert!(goes_back([None, Some(15), Some(14)]));
+        assert!(!goes_back([Some(15); 3]));
+        assert!(!goes_back([None, Some(15), Some(15)]));
         assert!(!goes_back([None; 3]));
     }
 
@@ -136,7 +141,8 @@ mod tests {
             ),
             ["3", "1", "l", "a"]
         );
+        assert_eq!(check_ready(&roles), Ok(()));
         roles[3].trouble = Some("it is behind the leader".to_owned());
-        assert!(plan(&roles, &new).unwrap_err().contains("server 2"));
+        assert!(check_ready(&roles).unwrap_err().contains("server 2"));
     }
 }
