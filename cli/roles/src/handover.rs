@@ -44,11 +44,9 @@ pub(super) use departure::Limits;
 pub(super) use inheritance::{Inheritance, Predecessor};
 use successor::Successor;
 
-/// The handshake bytes sent over the link.
-const READY: u8 = b'R';
+/// The handshake bytes sent over the link. They must match those of the previous release.
+const READY: [u8; 2] = *b"RH";
 const GO: u8 = b'G';
-/// Sent after READY by a successor that accepts busy-target reports. Older versions omit or ignore it.
-const ACCEPTS_BUSY_REPORTS: u8 = b'H';
 /// How long a successor may take to be ready.
 const READY_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -218,7 +216,7 @@ impl Handover {
             return Ok(());
         }
         let told = async {
-            link.write_all(&[READY, ACCEPTS_BUSY_REPORTS]).await?;
+            link.write_all(&READY).await?;
             link.read_u8().await
         };
         let told = tokio::select! {

@@ -71,10 +71,9 @@ impl Departure {
         let mut limit = self.limits.handover + GRACE;
         let mut overdue = pin!(sleep(limit));
         let (mut runs, mut stops, mut told) = (true, false, None);
-        // Tell the successor that it is now systemd's main process. A successor that does not accept busy-target
-        // reports holds all drains open until this process exits.
+        // Tell the successor that it is now systemd's main process.
         self.tell(None, &mut told).await;
-        let mut must_hurry = !self.successor.hears();
+        let mut must_hurry = false;
         loop {
             if must_hurry && !stops {
                 stops = true;

@@ -17,7 +17,7 @@ use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
 use super::inheritance::{InheritableFds, VARIABLE};
-use super::{ACCEPTS_BUSY_REPORTS, GO, HandoverError, READY};
+use super::{GO, HandoverError, READY};
 
 /// How long to wait for a successor to exit after it closes its link.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -28,7 +28,7 @@ pub(crate) struct Successor {
     child: Child,
     link: UnixStream,
     pid: u32,
-    /// Whether its version accepts busy-target reports.
+    /// False once a busy-target report has failed.
     hears: bool,
 }
 
@@ -52,14 +52,9 @@ impl Successor {
 
     /// Waits until the successor is ready to serve.
     pub(super) async fn ready(&mut self) -> Result<(), HandoverError> {
-        match self.link.read_u8().await {
-            Ok(READY) => {
-                // HEARS is sent in the same write as READY, or not at all.
-                let mut next = [0];
-                self.hears = matches!(self.link.try_read(&mut next), Ok(1))
-                    && next == [ACCEPTS_BUSY_REPORTS];
-                Ok(())
-            }
+        let mut message = [0; READY.len()];
+        match self.link.read_exact(&mut message).await {
+            Ok(_) if message == READY => Ok(()),
             Ok(_) | Err(_) => {
                 let ended = timeout(EXIT_TIMEOUT, self.child.wait()).await;
                 Err(match ended {
@@ -70,7 +65,7 @@ impl Successor {
         }
     }
 
-    /// Returns whether the successor accepts busy-target reports.
+    /// Returns whether the successor still receives busy-target reports.
     pub(super) fn hears(&self) -> bool {
         self.hears
     }
@@ -119,10 +114,10 @@ fn start(
     let (link, theirs) = Link::pair()?;
     link.set_nonblocking(true)?;
     let link = UnixStream::from_std(link)?;
-    let legacy = InheritableFds::new(&theirs, lock, sockets)?;
+    let inherited = InheritableFds::new(&theirs, lock, sockets)?;
     let child = Command::new(program)
         .args(arguments)
-        .env(VARIABLE, &legacy.variable)
+        .env(VARIABLE, &inherited.variable)
         .spawn()?;
     let ended = || io::Error::other("it has ended already");
     let pid = child.id().ok_or_else(ended)?;
@@ -130,6 +125,6 @@ fn start(
         child,
         link,
         pid,
-        hears: false,
+        hears: true,
     })
 }

@@ -87,20 +87,10 @@ impl Rates {
         let mut listeners = BTreeMap::new();
         let mut groups = BTreeMap::new();
         let mut targets = BTreeMap::new();
-        // Buckets differ during an upgrade. An older version's bounds are a subset of the newer version's.
+        // All load balancers have the same buckets, but one that has not reported yet has none.
         let bounds = after.nodes.iter().map(|node| node.bucket_bounds.as_slice());
-        let bounds = bounds
-            .filter(|bounds| !bounds.is_empty())
-            .min_by_key(|bounds| bounds.len())
-            .unwrap_or_default();
+        let bounds = bounds.max_by_key(|bounds| bounds.len()).unwrap_or_default();
         for node in &after.nodes {
-            let place = |own: &u64| bounds.partition_point(|bound| bound < own);
-            let places: Vec<usize> = node
-                .bucket_bounds
-                .iter()
-                .map(place)
-                .chain([bounds.len()])
-                .collect();
             let then = before.nodes.iter().find(|then| {
                 (&then.node_id, &then.incarnation) == (&node.node_id, &node.incarnation)
             });
@@ -112,9 +102,9 @@ impl Rates {
                 ),
             });
             let known = span.map(|span| (span.then.listeners.as_slice(), span.seconds));
-            add(&mut listeners, known, &node.listeners, &places);
+            add(&mut listeners, known, &node.listeners);
             let known = span.map(|span| (span.then.target_groups.as_slice(), span.seconds));
-            add(&mut groups, known, &node.target_groups, &places);
+            add(&mut groups, known, &node.target_groups);
             add_targets(&mut targets, span, &node.targets);
         }
         let listeners = listeners.into_values().map(|sum: Sum| ListenerRow {
@@ -173,14 +163,8 @@ impl Sum {
     }
 }
 
-/// Adds the counter increases to `sums`, if the previous values are known. `places` maps each bucket of the report to a
-/// bucket of the sum.
-fn add(
-    sums: &mut BTreeMap<String, Sum>,
-    known: Option<(&[Traffic], f64)>,
-    after: &[Traffic],
-    places: &[usize],
-) {
+/// Adds the counter increases to `sums`, if the previous values are known.
+fn add(sums: &mut BTreeMap<String, Sum>, known: Option<(&[Traffic], f64)>, after: &[Traffic]) {
     for now in after {
         let sum = sums.entry(now.arn.clone()).or_default();
         sum.name.clone_from(&now.name);
@@ -206,10 +190,10 @@ fn add(
         sum.failed += since(now.failed, then.failed);
         sum.retried += since(now.retried, then.retried);
         sum.sent_bytes += since(now.sent_bytes, then.sent_bytes);
-        sum.buckets
-            .resize(places.last().map_or(0, |last| last + 1), 0);
-        for (at, (place, now)) in places.iter().zip(&now.buckets).enumerate() {
-            sum.buckets[*place] += now.saturating_sub(then.buckets.get(at).copied().unwrap_or(0));
+        let length = sum.buckets.len().max(now.buckets.len());
+        sum.buckets.resize(length, 0);
+        for (at, (total, now)) in sum.buckets.iter_mut().zip(&now.buckets).enumerate() {
+            *total += now.saturating_sub(then.buckets.get(at).copied().unwrap_or(0));
         }
     }
 }
@@ -379,19 +363,6 @@ mod tests {
         );
         assert_eq!(rates.listeners[0].row.requests, 0.0);
         assert_eq!(rates.listeners[0].row.p50, None);
-    }
-
-    #[test]
-    fn finer_buckets_are_added_to_the_coarser_ones_of_an_older_load_balancer() {
-        let newer = |buckets: &[u64]| NodeReport {
-            bucket_bounds: vec![500, 1_000, 1_500, 2_000],
-            ..node("b", "1", 0, buckets)
-        };
-        let rates = between(
-            vec![node("a", "1", 0, &[0; 3]), newer(&[0; 5])],
-            vec![node("a", "1", 0, &[0, 30, 0]), newer(&[0, 0, 5, 5, 0])],
-        );
-        assert_eq!(rates.listeners[0].row.p50, Some(1.5));
     }
 
     #[test]
