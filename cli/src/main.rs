@@ -92,17 +92,13 @@ fn run(cli: Cli) -> Result<(), Error> {
         Command::Dev(args) => roles::dev::run(args),
         Command::Server(command) => server(command, &globals, &environment),
         #[cfg(feature = "roles")]
-        Command::Controlplane(role) => server(role.or_run(Server::Run), &globals, &environment),
+        Command::Controlplane(args) => server(Server::Run(args), &globals, &environment),
         #[cfg(feature = "roles")]
-        Command::Agent(role) => roles::agent::run(
-            role.or_run(roles::agent::Command::Run),
-            &globals,
-            &environment,
-        ),
+        Command::Agent(role) => roles::agent::run(role.into_command(), &globals, &environment),
         Command::LoadBalancer(command) => load_balancer(command, &globals, &environment),
         #[cfg(feature = "roles")]
-        Command::Lb(role) => {
-            let command = role.or_run(|args| LoadBalancer::Node(roles::lb::Command::Run(args)));
+        Command::Lb(args) => {
+            let command = LoadBalancer::Node(roles::lb::Command::Run(args));
             load_balancer(command, &globals, &environment)
         }
         Command::Image(Image::Scan(scan)) => {
@@ -160,16 +156,13 @@ fn load_balancer(
 /// A control plane cannot be renamed, so the flag must not seem to name one where it does not.
 #[cfg(feature = "roles")]
 fn takes_region(command: &Command) -> bool {
-    match command {
-        Command::Controlplane(role) => !matches!(role.subcommand(), Some(Server::SetUp(_))),
-        other => !matches!(
-            other,
-            Command::Dev(_)
-                | Command::Server(Server::SetUp(_))
-                | Command::Agent(_)
-                | Command::Image(Image::OfHost(_))
-        ),
-    }
+    !matches!(
+        command,
+        Command::Dev(_)
+            | Command::Server(Server::SetUp(_))
+            | Command::Agent(_)
+            | Command::Image(Image::OfHost(_))
+    )
 }
 
 /// Prints an error with its causes, and returns the exit code.

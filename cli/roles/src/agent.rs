@@ -66,7 +66,6 @@ pub enum Command {
     /// Delete an agent's containers, networks and data from this host.
     ///
     /// Also removes the agent's own containerd. Stop the agent first.
-    #[command(alias = "remove")]
     Delete {
         /// Data directory of the agent.
         #[arg(long, env = "ROADSTEAD_DATA_DIR", default_value = settings::DEFAULT_DATA_DIR)]

@@ -40,7 +40,6 @@ Examples:
     ///
     /// The agent eventually removes unused images automatically, unless they were imported.
     #[command(after_help = "Examples:\n  ctl image delete web:7")]
-    #[command(alias = "remove")]
     Delete {
         /// Image names, such as `nginx` or `registry.example.com/web:7`.
         #[arg(required = true)]

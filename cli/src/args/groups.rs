@@ -82,8 +82,21 @@ pub(super) const GROUPS: [(&str, &[&str]); 8] = [
     (
         "Operate hosts",
         &[
-            "dev", "demo", "host", "server", "agent", "instance", "cluster", "setting", "doctor",
-            "drill", "upgrade", "backup", "restore",
+            "dev",
+            "demo",
+            "host",
+            "server",
+            "agent",
+            "instance",
+            "cluster",
+            "setting",
+            "doctor",
+            "drill",
+            "upgrade",
+            "backup",
+            "restore",
+            "controlplane",
+            "lb",
         ],
     ),
     (

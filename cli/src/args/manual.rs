@@ -161,7 +161,7 @@ fn invocations(line: &str) -> Vec<Vec<String>> {
     commands.collect()
 }
 
-/// Checks that each subcommand and flag exists, and is not a hidden alias. Values may be missing, as in prose.
+/// Checks that each subcommand and flag exists, and that no flag is hidden. Values may be missing, as in prose.
 fn check_command(root: &Command, words: &[String]) -> Result<(), String> {
     let mut command = root;
     let mut words = words.iter().map(|word| word.trim_matches(['[', ']']));
@@ -189,11 +189,6 @@ fn check_command(root: &Command, words: &[String]) -> Result<(), String> {
                 }
             }
         } else if let Some(below) = command.find_subcommand(word) {
-            let is_listed =
-                below.get_name() == word || below.get_visible_aliases().any(|alias| alias == word);
-            if !is_listed || ["controlplane", "lb"].contains(&word) {
-                return Err(format!("{word} is a hidden alias"));
-            }
             command = below;
         } else if command.has_subcommands() && command.get_positionals().next().is_none() {
             return if is_name {

@@ -68,7 +68,17 @@ const FOREIGN_COMMANDS: [(&[&str], &str); 17] = [
 ];
 
 /// A command, a word that it rejects, and the next step. `*` is any word that is no flag.
-const MISTAKES: [(&str, &[&str], &str); 11] = [
+const MISTAKES: [(&str, &[&str], &str); 13] = [
+    (
+        "ctl controlplane",
+        &["*"],
+        "this command only runs a server; set up and manage servers with `ctl server`",
+    ),
+    (
+        "ctl lb",
+        &["*"],
+        "this command only runs a node; manage load balancers with `ctl load-balancer`",
+    ),
     (
         "ctl rollback",
         &["[RELEASE]"],

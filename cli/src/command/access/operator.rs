@@ -21,7 +21,6 @@ pub(crate) enum Command {
 Examples:
   ctl operator create alice --role operator --cluster prod > token
   ctl operator create bob --role viewer --valid 8h > token")]
-    #[command(alias = "add")]
     Create {
         #[command(flatten)]
         grant: Grant,
@@ -55,7 +54,6 @@ Examples:
     ///
     /// The user's schedules, rules and other automations stop until you run `ctl operator take-over`.
     #[command(after_help = "Examples:\n  ctl operator delete alice")]
-    #[command(alias = "remove")]
     Delete {
         /// Name of the user.
         ///
@@ -263,16 +261,11 @@ async fn name_provider(connection: &Connection, provider: Provider) -> Result<()
             claim: provider.claim,
             groups_claim: provider.groups_claim,
             scopes: provider.scope,
-            flow: provider.flow.clone(),
+            flow: provider.flow,
         };
         connection
             .call(operators_rpc::PutLoginProvider, &request)
             .await
     };
-    let described = described?;
-    if provider.flow.is_some() && described.flow != provider.flow {
-        let message = "the provider is set, but --flow needs servers of version 0.5.0 or later";
-        return Err(Error::InvalidInput(message.to_owned()));
-    }
-    connection.show(&described, views::people::provider)
+    connection.show(&described?, views::people::provider)
 }

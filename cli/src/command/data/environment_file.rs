@@ -19,7 +19,6 @@ pub(crate) enum Command {
     #[command(
         after_help = "Examples:\n  ctl environment-file set arn:aws:s3:::config/prod.env prod.env"
     )]
-    #[command(alias = "put")]
     Set {
         /// Name of the file in task definitions.
         ///

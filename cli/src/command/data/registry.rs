@@ -33,13 +33,11 @@ pub(crate) enum Command {
 Examples:
   ctl registry update --address registry.example.com:7480
   ctl registry update --refuse-findings critical")]
-    #[command(alias = "set")]
     Update(Box<Set>),
     /// Add a pull-through cache for another registry.
     ///
     /// Hosts then pull that registry's images through the cache. Task definitions keep their image names.
     #[command(after_help = "Examples:\n  ctl registry create-cache docker-hub docker.io")]
-    #[command(alias = "add-cache")]
     CreateCache {
         /// Prefix for the names of the cached repositories, such as docker-hub.
         prefix: String,
@@ -52,7 +50,6 @@ Examples:
         secret: Option<String>,
     },
     /// Remove a pull-through cache, but keep its repositories.
-    #[command(alias = "remove-cache")]
     DeleteCache {
         /// Prefix of the cache to remove.
         prefix: String,

@@ -26,7 +26,6 @@ Examples:
 Examples:
   ctl repository update shop/web --immutable --except latest
   ctl repository update shop/web --lifecycle-policy policy.json")]
-    #[command(alias = "set")]
     Update(Settings),
     /// List repositories.
     List,

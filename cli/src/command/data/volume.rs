@@ -70,7 +70,6 @@ pub(crate) enum Command {
     #[command(
         after_help = "Examples:\n  ctl volume delete shop-data\n  ctl volume delete shop-data --purge"
     )]
-    #[command(alias = "remove")]
     Delete {
         /// Name of the volume.
         #[arg(value_name = "VOLUME")]

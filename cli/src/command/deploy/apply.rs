@@ -58,7 +58,7 @@ struct Flags {
     ///
     /// A project file needs a `name`. Task definitions, target groups, load balancers and services created in other ways are never
     /// deleted.
-    #[arg(long, alias = "remove-orphans")]
+    #[arg(long, visible_alias = "remove-orphans")]
     prune: bool,
     /// Do not ask for confirmation.
     #[arg(short, long)]

@@ -35,7 +35,6 @@ Examples:
     ///
     /// Exits with code 1 if a service would not reach a steady state.
     #[command(after_help = "Examples:\n  ctl plan loss 3f2a 9c41")]
-    #[command(alias = "lose")]
     Loss {
         /// IDs, ID prefixes or ARNs of container instances.
         #[arg(required = true)]

@@ -117,7 +117,6 @@ fn positive_seconds(text: &str) -> Result<i32, String> {
 enum Role {
     Server,
     Agent,
-    #[value(alias = "lb")]
     LoadBalancer,
 }
 

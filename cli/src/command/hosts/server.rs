@@ -11,7 +11,6 @@ pub(crate) enum Command {
     ///
     /// Use this command for a server that will not return. Its certificate is revoked, and its number is never reused.
     #[command(after_help = "Examples:\n  ctl server delete 3")]
-    #[command(alias = "remove")]
     Delete {
         /// Number of the server, as shown by `ctl status`.
         #[arg(value_name = "SERVER")]

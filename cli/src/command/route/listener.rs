@@ -51,7 +51,6 @@ Examples:
 Examples:
   ctl listener update shop:80 --target-group web=9 --target-group next=1
   ctl listener update shop:443 --rate-limit 50 --burst 100")]
-    #[command(alias = "modify")]
     Update {
         /// Listener, as LOAD_BALANCER:PORT or an ARN.
         listener: String,

@@ -18,7 +18,6 @@ pub(crate) enum Command {
 Examples:
   ctl network update --mode wireguard
   ctl network update --range 10.96.0.0/14")]
-    #[command(alias = "set")]
     Update(Set),
 }
 

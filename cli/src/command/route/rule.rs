@@ -41,7 +41,6 @@ Examples:
 Examples:
   ctl rule update shop:80:10 --path '/api/*' --path '/v2/*'
   ctl rule update shop:80:10 --target-group api=9 --target-group next=1")]
-    #[command(alias = "modify")]
     Update {
         /// Rule, as LOAD_BALANCER:PORT:PRIORITY or an ARN.
         rule: String,

@@ -55,7 +55,6 @@ Examples:
 Examples:
   ctl target-group update web --algorithm least_outstanding_requests
   ctl target-group update web --requests-per-target 100 --wait 10s")]
-    #[command(alias = "modify")]
     Update {
         /// Name or ARN of the target group.
         #[arg(value_name = "TARGET_GROUP")]

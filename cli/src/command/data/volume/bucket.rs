@@ -14,12 +14,12 @@ pub(crate) struct Bucket {
     /// URL of the bucket, as `https://HOST/BUCKET`.
     url: Option<String>,
     /// Region of the bucket [default: us-east-1].
-    #[arg(long, requires = "url", alias = "bucket-region")]
+    #[arg(long, requires = "url")]
     region: Option<String>,
     /// Secret that holds the access key, as JSON with `accessKeyId` and `secretAccessKey`.
     ///
     /// Without it, servers and agents use their own AWS credentials.
-    #[arg(long, requires = "url", value_name = "NAME", alias = "bucket-secret")]
+    #[arg(long, requires = "url", value_name = "NAME")]
     secret: Option<String>,
     /// Store new snapshots on other hosts again.
     #[arg(long, conflicts_with_all = ["url", "region", "secret"])]

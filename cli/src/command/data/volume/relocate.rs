@@ -13,7 +13,7 @@ use crate::views::volume as output;
 #[derive(Debug, clap::Args)]
 struct Destination {
     /// Destination: a host name or address, or a container instance ID [default: a host with room for the tasks].
-    #[arg(long, value_name = "HOST", alias = "instance")]
+    #[arg(long, value_name = "HOST")]
     to: Option<String>,
     /// Print the plan without changing anything.
     #[arg(long)]

@@ -23,8 +23,8 @@ pub(crate) struct Run {
     /// Container to run the command in, if the task has several.
     #[arg(long, value_name = "NAME")]
     container: Option<String>,
-    /// Accepted for `docker compose run --rm`, which is what this command always does.
-    #[arg(long, hide = true)]
+    /// No effect, because the task is always removed. Accepted as in `docker compose run --rm`.
+    #[arg(long)]
     rm: bool,
     /// Service, job or schedule whose image, variables and volumes the task gets.
     #[arg(value_name = "SERVICE")]

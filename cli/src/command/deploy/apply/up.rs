@@ -83,11 +83,11 @@ pub(crate) struct Up {
         "host", "service", "port", "http_port", "https_port", "no_host", "secret", "expires", "create_external_volumes", "builder", "prune",
     ])]
     rollback: Option<Option<u32>>,
-    /// Accepted for `docker compose up -d --build`, which is what this command always does.
-    #[arg(short, long, hide = true)]
+    /// No effect, because services always run in the background. Accepted as in `docker compose up -d`.
+    #[arg(short, long)]
     detach: bool,
-    /// Accepted for the same reason as --detach.
-    #[arg(long, hide = true, conflicts_with = "no_build")]
+    /// No effect, because images are built by default. Accepted as in `docker compose up --build`.
+    #[arg(long, conflicts_with = "no_build")]
     build: bool,
     #[command(flatten)]
     flags: Flags,

@@ -127,7 +127,6 @@ enum CircuitBreaker {
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
 enum Strategy {
     Rolling,
-    #[value(alias = "blue_green")]
     BlueGreen,
     Canary,
     Linear,

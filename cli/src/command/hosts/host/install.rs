@@ -119,7 +119,7 @@ impl Installer<'_> {
         let mut option = |name: &str, value: String| arguments.extend([name.to_owned(), value]);
         option("--address", host.address.to_string());
         option("--servers", servers.join(","));
-        option("--patience", self.timeout_seconds.to_string());
+        option("--timeout", self.timeout_seconds.to_string());
         if let (Role::Agent, Some(cluster)) = (role, &self.target.cluster) {
             option("--cluster", cluster.clone());
         }
