@@ -48,7 +48,7 @@ impl Opened {
     }
 }
 
-/// Appends the data that a backup does not cover. An older server does not report any.
+/// Appends the data that a backup does not cover.
 pub fn with_gaps(summary: String, gaps: Option<&BackupGaps>) -> String {
     let Some(gaps) = gaps else {
         return summary;

@@ -12,6 +12,7 @@ use roadstead_client::join::JoinError;
 use roadstead_client::proto::ecs::Failure;
 use roadstead_client::{ConnectError, ReachError, with_causes};
 use roadstead_core::Cause;
+use roadstead_core::format::MIN_RUNNING_VERSION;
 use roadstead_project::arn::last_part;
 use tonic::{Code, Status};
 
@@ -226,7 +227,14 @@ impl From<Status> for Error {
     fn from(status: Status) -> Self {
         let metadata = |key| status.metadata().get(key)?.to_str().ok();
         let cause = metadata(Cause::METADATA).map(Cause::from_name);
-        let message = status.message().to_owned();
+        let message = match (status.code(), status.message()) {
+            // A server gives no reason for an operation that it does not know.
+            (Code::Unimplemented, "") => format!(
+                "the servers are older than this `ctl` and do not support this operation; use the `ctl` of their version, \
+                 or upgrade them (to {MIN_RUNNING_VERSION} first, if they are older than that)"
+            ),
+            (_, message) => message.to_owned(),
+        };
         match metadata(EXCEPTION_METADATA) {
             Some(exception) => Self::Rejected {
                 message,

@@ -54,7 +54,6 @@ pub struct Context {
     pub is_local: bool,
     pub is_delegated: bool,
     pub boundary: load::Boundary,
-    pub is_up: bool,
     pub is_preview: bool,
     /// `None` in production.
     pub environment_name: Option<String>,
@@ -195,7 +194,7 @@ impl<'a> Scope<'a> {
         )
     }
 
-    /// Compose rejects an undeclared volume or network. Version 0.2.0 accepts them, so this is only a note.
+    /// Compose rejects an undeclared volume or network. Here it is created, with a note.
     fn report_undeclared(&self, section: &str, name: &str) {
         if self.document[section].get(name).is_none() {
             self.entry(section, name).remark(

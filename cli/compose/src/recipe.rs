@@ -16,13 +16,13 @@ const ONE_REPLICA: &str = "&replicas 1";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Recipe {
-    /// PostgreSQL with failover, backups and point-in-time recovery.
+    /// PostgreSQL with failover, backups and point-in-time recovery. Also named `postgresql`.
     #[value(alias = "postgresql")]
     Postgres,
-    /// A Redis-compatible cache or queue.
+    /// A Redis-compatible cache or queue. Also named `redis`.
     #[value(alias = "redis")]
     Valkey,
-    /// An S3-compatible store.
+    /// An S3-compatible store. Also named `s3`.
     #[value(alias = "s3")]
     Bucket,
     /// A collector and viewer for traces.

@@ -61,6 +61,17 @@ fn an_answer_without_an_exception_is_named_by_its_code() {
 }
 
 #[test]
+fn an_unknown_operation_asks_for_an_upgrade() {
+    check(
+        &Status::unimplemented("").into(),
+        1,
+        &expect![
+            "error: the servers are older than this `ctl` and do not support this operation; use the `ctl` of their version, or upgrade them (to 0.5.0 first, if they are older than that) (Unimplemented)"
+        ],
+    );
+}
+
+#[test]
 fn a_server_that_is_not_ready_counts_as_unreachable() {
     check(
         &Status::unavailable("no leader is elected at the moment; try again").into(),

@@ -99,19 +99,12 @@ fn restrictions_that_cannot_take_effect_reject_the_file() {
 }
 
 #[test]
-fn up_mounts_the_docker_socket_only_on_request() {
+fn the_docker_socket_is_mounted_only_on_request() {
     let socket = "volumes: [/var/run/docker.sock:/var/run/docker.sock]";
-    let up = |fields: &str| convert_with(&web(fields), |context| context.is_up = true);
-    assert!(lines(&up(socket).unwrap_err()).contains("host_docker"));
-    assert!(lines(&convert(&web(socket)).unwrap().1).contains("host_docker"));
-    assert_eq!(
-        lines(
-            &up(&format!("{socket}, x-roadstead: {{host_docker: true}}"))
-                .unwrap()
-                .1
-        ),
-        ""
-    );
+    assert!(lines(&convert(&web(socket)).unwrap_err()).contains("host_docker"));
+
+    let requested = format!("{socket}, x-roadstead: {{host_docker: true}}");
+    assert_eq!(lines(&convert(&web(&requested)).unwrap().1), "");
 }
 
 #[test]

@@ -7,8 +7,7 @@ use roadstead_base::config::{self, ConfigError};
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
-    CreateJoinTokenRequest, DeleteJoinTokenRequest, JoinToken, ListJoinTokensRequest,
-    membership_rpc,
+    CreateJoinTokenRequest, DeleteJoinTokenRequest, ListJoinTokensRequest, membership_rpc,
 };
 
 use crate::views;
@@ -62,12 +61,6 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
             let response = connection
                 .call(membership_rpc::CreateJoinToken, &request)
                 .await?;
-            let is_unbound = |token: &JoinToken| token.role() == "agent" && token.cluster.is_none();
-            if request.cluster.is_some() && response.join_token.as_ref().is_some_and(is_unbound) {
-                eprintln!(
-                    "warning: the server is too old to limit a token to one cluster; run `ctl upgrade`"
-                );
-            }
             connection.show(&response, |response| {
                 response.token.clone().unwrap_or_default()
             })

@@ -33,17 +33,9 @@ pub(crate) async fn run(connection: &Connection, args: Args) -> Result<(), Error
     if let Some(path) = args.bundle {
         return Box::pin(bundle::write(connection, &path)).await;
     }
-    let report = match connection
+    let report = connection
         .call(hosts_rpc::Diagnose, &DiagnoseRequest {})
-        .await
-    {
-        Err(Error::Rejected { exception, .. }) if exception == "Unimplemented" => {
-            return Err(Error::InvalidInput(
-                "the server is older than 0.3.0 and cannot run the checks; run `ctl upgrade`, or use the `ctl` of the server's version".to_owned(),
-            ));
-        }
-        report => report?,
-    };
+        .await?;
     let json = json!({"findings": report.findings, "roles": report.roles});
     connection.show(&json, |_| page(&report))?;
     if report

@@ -15,12 +15,8 @@ pub(crate) async fn inspect(
     connection: &Connection,
     request: InspectHostsRequest,
 ) -> Result<Vec<RoleReport>, Error> {
-    match connection.call(hosts_rpc::InspectHosts, &request).await {
-        Err(Error::Rejected { exception, .. }) if exception == "Unimplemented" => Err(Error::InvalidInput(
-            "a server runs an older version that cannot inspect hosts; upgrade the servers with their packages first".to_owned(),
-        )),
-        answer => Ok(answer?.roles),
-    }
+    let response = connection.call(hosts_rpc::InspectHosts, &request).await?;
+    Ok(response.roles)
 }
 
 pub(crate) async fn order(
@@ -48,7 +44,7 @@ pub(crate) fn name(role: &RoleReport) -> String {
 /// Returns the reason that a role is unhealthy, if it is.
 pub(crate) fn trouble(role: &RoleReport) -> Option<String> {
     let silent = role.facts.is_none().then_some(
-        "it does not accept commands: it is starting, or its binary is of an older version",
+        "it does not accept commands: it is starting, or it is of an older version that only a package can upgrade",
     );
     role.trouble
         .as_deref()

@@ -146,7 +146,7 @@ async fn print(connection: &Connection, logs: Logs) -> Result<(), Error> {
     let matcher = logs.matcher()?;
     if !logs.follow && logs.tail.is_none() {
         match search::run(connection, &logs).await {
-            // The servers are older, or store no logs.
+            // The servers store no logs.
             Err(Error::Rejected { exception, .. })
                 if exception == "Unimplemented" && !logs.needs_search() => {}
             Err(Error::Rejected { exception, .. }) if exception == "ResourceNotFoundException" => {
@@ -156,11 +156,6 @@ async fn print(connection: &Connection, logs: Logs) -> Result<(), Error> {
         }
     }
     let found = find(connection, &logs).await?;
-    if (logs.names.len() > 1 || logs.project.is_some()) && !found.covers_all_names() {
-        return Err(Error::InvalidInput(
-            "this server reads only one name at a time; upgrade it with `ctl upgrade`".to_owned(),
-        ));
-    }
     if found.log_streams.is_empty() {
         return Err(logs.not_found());
     }

@@ -46,7 +46,7 @@ pub(super) fn convert(
     let (context, copy) = (scope.context, scope.context.kind_of_copy());
     check_options(&mut mount);
     if source.ends_with("docker.sock") && !workload.uses_host_docker {
-        report_docker_socket(scope, &mount);
+        reject_docker_socket(&mount);
     }
     if source.starts_with("/var/lib/docker") && !workload.uses_host_docker {
         mount.fields.remark("", "tasks run on containerd, so Docker's directories have none of the project's containers");
@@ -186,15 +186,11 @@ fn check_options(mount: &mut Mount<'_>) {
     options.skip(&["selinux"]);
 }
 
-/// Such a service usually crashes or does nothing. `ctl apply` only warns, because version 0.2.0 accepts the mount.
-fn report_docker_socket(scope: &Scope<'_>, mount: &Mount<'_>) {
+/// Such a service usually crashes or does nothing.
+fn reject_docker_socket(mount: &Mount<'_>) {
     let problem = "tasks run on containerd, so a Docker socket shows none of the project's containers; remove the mount if it is optional, \
         remove the service, or set `x-roadstead: {host_docker: true}` to use a separate Docker daemon on the host";
-    if scope.context.is_up {
-        mount.fields.reject("", problem);
-    } else {
-        mount.fields.leave_out("", problem);
-    }
+    mount.fields.reject("", problem);
 }
 
 /// Returns the matching paths that a service mounts for writing.

@@ -15,7 +15,7 @@ use roadstead_compose::placement::constraint;
 use roadstead_compose::project::Project;
 use roadstead_project::storage::{host_paths, shared_volumes, written_host_paths};
 
-use super::record::{self, or_warn, unless_unavailable};
+use super::record::{self, or_warn};
 use crate::command::hosts::instance;
 use crate::views::arn::last_part;
 
@@ -33,7 +33,7 @@ pub(super) async fn hosts_with_status(
     status: Option<String>,
     filter: Option<String>,
 ) -> Result<Vec<ContainerInstance>, Error> {
-    let listed = every_page(async |next_token| {
+    let arns = every_page(async |next_token| {
         let request = ListContainerInstancesRequest {
             cluster: connection.cluster.clone(),
             status: status.clone(),
@@ -46,21 +46,8 @@ pub(super) async fn hosts_with_status(
             .await?;
         Ok((page.container_instance_arns, page.next_token))
     })
-    .await;
-
-    match listed {
-        // An older server, or a policy that was written for one, lists borrowed hosts only in their own cluster.
-        Err(error) if record::is_unavailable(&error) => {
-            let pool = connection.to_cluster(
-                instance::pool(connection)
-                    .await
-                    .or(connection.cluster.clone()),
-            );
-            let arns = instance::chosen(&pool, status, filter).await?;
-            instance::describe_all(&pool, &arns).await
-        }
-        arns => instance::describe_all(connection, &arns?).await,
-    }
+    .await?;
+    instance::describe_all(connection, &arns).await
 }
 
 fn share_files(one: &Definition, other: &Definition) -> bool {
@@ -147,8 +134,9 @@ pub(super) async fn pin(
             missing.join(", ")
         )));
     }
-    let workloads =
-        unless_unavailable(record::get(connection, project.record.project.name()).await)?.workloads;
+    let workloads = record::get(connection, project.record.project.name())
+        .await?
+        .workloads;
     let mut chosen = BTreeMap::new();
     for group in groups {
         let families = Vec::from_iter(group.iter().map(|definition| definition.family()));

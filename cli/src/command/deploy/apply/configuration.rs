@@ -14,7 +14,6 @@ use roadstead_core::state::release::configuration::{Configuration, Source, Varia
 use roadstead_project::variables::{Variables, key};
 
 use super::git;
-use super::record::is_unavailable;
 use super::target::Target;
 
 /// What the control plane has for a project besides its record.
@@ -23,8 +22,6 @@ pub(super) struct Stored {
     pub(super) configuration: Configuration,
     /// The variables that are secret in any environment.
     pub(super) secret_variables: Vec<String>,
-    /// False with servers before 0.5.0, which would ignore the settings that need it.
-    pub(super) is_available: bool,
 }
 
 pub(super) fn parse(response: &GetConfigurationResponse) -> Result<Configuration, Error> {
@@ -36,16 +33,13 @@ pub(super) fn parse(response: &GetConfigurationResponse) -> Result<Configuration
 }
 
 pub(super) async fn fetch(target: &Target) -> Result<Stored, Error> {
-    let response = match target.require_configuration(&target.name).await {
-        Err(error) if is_unavailable(&error) => return Ok(Stored::default()),
-        response => response?,
-    };
+    let response = target.require_configuration(&target.name).await?;
     let mut configuration = parse(&response)?;
 
     // Production's plain values may lead to its data, so only the preview of another environment starts with a copy.
     if response.configuration.is_none() && target.preview.is_some() && target.environment.is_some()
     {
-        configuration = parse(&target.configuration_of(&target.base).await?)?;
+        configuration = parse(&target.require_configuration(&target.base).await?)?;
         configuration
             .variables
             .retain(|_, variable| matches!(variable, Variable::Plain(_)));
@@ -54,7 +48,6 @@ pub(super) async fn fetch(target: &Target) -> Result<Stored, Error> {
     Ok(Stored {
         configuration,
         secret_variables: response.secret_variables,
-        is_available: true,
     })
 }
 

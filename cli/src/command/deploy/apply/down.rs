@@ -49,7 +49,8 @@ pub(in crate::command) async fn run(connection: &Connection, down: Down) -> Resu
         connection.call(projects_rpc::DeleteProject, &request).await
     };
     let found = match target.describe().await {
-        found if *name == target.production => record::unless_unavailable(found)?,
+        // Deleting a project does not need the permission to read it.
+        found if *name == target.production => record::unless_denied(found)?,
         Err(Error::InvalidInput(reason)) => {
             return Err(Error::InvalidInput(format!(
                 "nothing was deleted: {reason}"

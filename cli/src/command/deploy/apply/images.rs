@@ -13,8 +13,7 @@ use roadstead_client::proto::stream::to_client::Message;
 use roadstead_compose::convert::image_volumes::{self, DeclaredVolumes};
 use roadstead_compose::project::Project;
 
-use super::record::{self, unless_unavailable};
-use super::{colocation, deployed, view};
+use super::{colocation, deployed, record, view};
 use crate::views::arn::last_part;
 
 const MAX_HOSTS_PER_IMAGE: usize = 3;
@@ -97,8 +96,9 @@ async fn hosts_by_image(
             .filter(|host| host.agent_connected())
             .map(|host| last_part(host.container_instance_arn()).to_owned()),
     );
-    let workloads =
-        unless_unavailable(record::get(connection, project.record.project.name()).await)?.workloads;
+    let workloads = record::get(connection, project.record.project.name())
+        .await?
+        .workloads;
     let mut by_image = BTreeMap::new();
     for definition in &project.task_definitions {
         let running = BTreeSet::from_iter(

@@ -10,7 +10,7 @@ use roadstead_client::proto::console::{
 };
 
 use super::target::Selection;
-use super::{site, submit, view};
+use super::{site, view};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Ps {
@@ -35,8 +35,7 @@ pub(in crate::command) async fn list_releases(
     };
     let response = connection
         .call(releases_rpc::ListReleases, &request)
-        .await
-        .map_err(submit::needs_upgrade)?;
+        .await?;
 
     let is_missing = response.releases.is_empty() && target.describe().await?.workloads.is_empty();
     let missing = if is_missing {

@@ -16,7 +16,6 @@ use roadstead_compose::variables::{self, Loaded};
 use roadstead_core::arn::short_name;
 use roadstead_core::delegation;
 use roadstead_core::state::document::project::{slug, variables_prefix};
-use roadstead_core::state::load_balancer::HeaderSecret;
 use roadstead_core::state::release::configuration::Configuration;
 use roadstead_core::state::task_definition::host_access::HOST_FOLDER;
 
@@ -116,14 +115,13 @@ pub(super) async fn project(
         (_, None) => unreachable!("these sources require a name"),
     };
 
-    let (target, record, stored, remembered) = match deployed {
+    let (target, record, remembered) = match deployed {
         Some(Deployed {
             target,
             record,
-            stored,
             remembered,
             ..
-        }) => (Some(target), record, stored, remembered),
+        }) => (Some(target), record, remembered),
         None => Default::default(),
     };
     project
@@ -139,11 +137,6 @@ pub(super) async fn project(
         &remembered,
     ))
     .await?;
-    if !stored.is_available && needs_current_servers(&project) {
-        return Err(Error::InvalidInput(
-            "environments, --protect, and passwords or secrets in routes need servers of version 0.5.0, and the permission roadstead:GetProject".to_owned(),
-        ));
-    }
 
     if let Some(promotion) = &settings.promotion {
         let source = project
@@ -165,29 +158,6 @@ pub(super) async fn project(
     }
     promote::use_copies(&mut project);
     Ok((connection, project))
-}
-
-/// An older server would ignore these settings, or treat the name of a secret as its value.
-fn needs_current_servers(project: &Project) -> bool {
-    let listeners = project
-        .load_balancers
-        .iter()
-        .flat_map(|balancer| &balancer.listeners);
-    let conditions = listeners
-        .flat_map(|listener| &listener.rules)
-        .flat_map(|rule| &rule.conditions);
-    let mut values = conditions
-        .flat_map(|condition| &condition.http_header_config)
-        .flat_map(|header| &header.values);
-
-    let record = &project.record.project;
-    record.environment_of.is_some()
-        || record.protected()
-        || project
-            .routes
-            .iter()
-            .any(|route| route.access.login.is_some())
-        || values.any(|value| HeaderSecret::parse(value).is_some())
 }
 
 fn from_project_file(
@@ -242,14 +212,6 @@ impl Deployed {
         let connection = &target.connection;
         let mut record = record::fetch(connection, Some(target.name.clone())).await?;
         target.check_kind(record.stored())?;
-        // `record::fetch` hides a denial. Without its record, a project would get local values in place of its secret variables.
-        if settings.is_up
-            && record.stored().is_none()
-            && let Err(error) = record::get(connection, &target.name).await
-            && error.is_denial()
-        {
-            return Err(error);
-        }
 
         let stored = configuration::fetch(&target).await?;
         let mut inherited = stored.secret_variables.clone();
@@ -300,7 +262,7 @@ impl Deployed {
     async fn context(&self, sources: &Sources, settings: &Settings) -> Result<Context, Error> {
         let Self { target, record, .. } = self;
         let connection = &target.connection;
-        let hosts = record::unless_unavailable(colocation::hosts(connection, None).await)?;
+        let hosts = record::unless_denied(colocation::hosts(connection, None).await)?;
         let own_name = nix::unistd::gethostname().unwrap_or_default();
         let (prefix, delegate) = (slug(&target.name), record::delegate(record, connection));
 
@@ -333,7 +295,6 @@ impl Deployed {
             boundary: sources
                 .boundary(target.preview.is_some())
                 .map_err(Error::InvalidInput)?,
-            is_up: settings.is_up,
             is_preview: target.preview.is_some(),
             environment_name: target.environment.clone(),
             builds_images: settings.builds_images,
@@ -435,7 +396,7 @@ impl Deployed {
 /// Returns the record of production or of another environment, which may be in another cluster.
 async fn other_record(target: &Target, name: &str) -> Result<Record, Error> {
     let cluster = target
-        .configuration_of(name)
+        .require_configuration(name)
         .await?
         .cluster
         .or(target.connection.cluster.clone());

@@ -12,7 +12,7 @@ use roadstead_compose::convert::{self, Context};
 use roadstead_core::state::task_definition::may_hold_data;
 use serde_json::Value;
 
-use super::record::{self, unless_unavailable};
+use super::record::{self, unless_denied};
 use super::{colocation, deployed};
 use crate::command::hosts::cluster;
 use crate::views::arn::last_part;
@@ -31,7 +31,7 @@ pub(super) async fn live_files(
     project: &str,
     folder: &Path,
 ) -> Result<LiveFiles, Error> {
-    let arns = unless_unavailable(cluster::all_arns(connection).await)?;
+    let arns = unless_denied(cluster::all_arns(connection).await)?;
     let mut may_be_hidden = arns.is_empty();
     let own = last_part(connection.cluster.as_deref().unwrap_or("default"));
     let others = arns.iter().map(|arn| last_part(arn));
@@ -65,7 +65,7 @@ async fn add_from_cluster(
     if response.project.is_none() && response.workloads.is_empty() {
         return Ok(false);
     }
-    let hosts = unless_unavailable(colocation::hosts_with_status(connection, None, None).await)?;
+    let hosts = unless_denied(colocation::hosts_with_status(connection, None, None).await)?;
     if may_include_this_machine(&Vec::from_iter(
         hosts.iter().map(ContainerInstance::ec2_instance_id),
     )) {
@@ -82,7 +82,7 @@ async fn may_be_any_host(connection: &Connection) -> Result<bool, Error> {
     let network = connection
         .call(network_rpc::DescribeNetwork, &DescribeNetworkRequest {})
         .await;
-    let hosts = unless_unavailable(network)?.hosts;
+    let hosts = unless_denied(network)?.hosts;
     let names = hosts.iter().filter_map(|host| host.host_name.as_deref());
     Ok(may_include_this_machine(&Vec::from_iter(names)))
 }
@@ -147,7 +147,7 @@ pub(super) async fn warn_about_plain_copies(
     };
     let response = connection.call(projects_rpc::ListProjects, &request).await;
     let previews = Vec::from_iter(
-        unless_unavailable(response)?
+        unless_denied(response)?
             .projects
             .into_iter()
             .filter(|other| other.preview_of() == project)

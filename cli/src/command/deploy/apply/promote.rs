@@ -97,10 +97,7 @@ impl Promotion {
         let origin = origin.require(&connection).await?;
         origin.describe().await?;
 
-        let response = origin
-            .require_configuration(&origin.name)
-            .await
-            .map_err(super::submit::needs_upgrade)?;
+        let response = origin.require_configuration(&origin.name).await?;
         let Some(number) = response.release else {
             return Err(Error::InvalidInput(origin.not_running().await));
         };

@@ -16,32 +16,23 @@ pub(super) async fn get(connection: &Connection, name: &str) -> Result<GetProjec
     connection.call(projects_rpc::GetProject, &request).await
 }
 
-/// Returns whether an operation is missing from an older server, or from a policy that was written for one.
-pub(super) fn is_unavailable(error: &Error) -> bool {
-    error.is_denial()
-        || matches!(error, Error::Rejected { exception, .. } if exception == "Unimplemented")
-}
-
-/// Like [`unless_unavailable`], where continuing without the result can do harm. Policies of earlier releases must keep working.
+/// Like [`unless_denied`], and warns about the consequence.
 pub(super) fn or_warn<T: Default>(result: Result<T, Error>, consequence: &str) -> Result<T, Error> {
-    if let Some(error) = result.as_ref().err().filter(|error| is_unavailable(error)) {
+    if let Some(error) = result.as_ref().err().filter(|error| error.is_denial()) {
         eprintln!(
             "warning: {consequence}: {}",
             terminal::line(&error.to_string())
         );
     }
-    unless_unavailable(result)
+    unless_denied(result)
 }
 
-/// Use this only where an empty result is the safe assumption.
-pub(super) fn unless_unavailable<T: Default>(result: Result<T, Error>) -> Result<T, Error> {
-    result.or_else(|error| {
-        if is_unavailable(&error) {
-            Ok(T::default())
-        } else {
-            Err(error)
-        }
-    })
+/// Treats a denial as an empty result. Use this only for an optional permission, where an empty result is the safe assumption.
+pub(super) fn unless_denied<T: Default>(result: Result<T, Error>) -> Result<T, Error> {
+    match result {
+        Err(error) if error.is_denial() => Ok(T::default()),
+        result => result,
+    }
 }
 
 pub(super) fn random_hex() -> Result<String, Error> {
@@ -54,7 +45,7 @@ pub(super) async fn fetch(connection: &Connection, name: Option<String>) -> Resu
     let Some(name) = name else {
         return Ok(Record::default());
     };
-    let response = unless_unavailable(get(connection, &name).await)?;
+    let response = get(connection, &name).await?;
     let mut project = console::Project {
         name: Some(name),
         delegated: response.delegated,

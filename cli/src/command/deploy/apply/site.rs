@@ -23,7 +23,6 @@ use roadstead_project::site::covering_certificate;
 pub(super) use restrictions::PASSWORD_VARIABLE;
 
 use super::prepare::Settings;
-use super::record::unless_unavailable;
 use super::target::Target;
 use crate::command::route::certificate;
 use hosts::Naming;
@@ -157,7 +156,7 @@ pub(super) async fn add(
     let mut deployed = Vec::new();
     if hosts.len() > 1 || !hosts.is_empty() && project.record.names("load balancer").count() > 1 {
         let main = listeners::main_load_balancer(project.record.project.name());
-        deployed = unless_unavailable(entrances::all(connection, &project.record, &main).await)?;
+        deployed = entrances::all(connection, &project.record, &main).await?;
     }
     listeners::add(project, &site, &hosts, &certificates, &deployed)
         .map_err(Error::InvalidInput)?;

@@ -17,10 +17,7 @@ pub(super) async fn plan(
     connection: &Connection,
     request: &ReleaseRequest,
 ) -> Result<ReleasePlan, Error> {
-    connection
-        .call(releases_rpc::PlanRelease, request)
-        .await
-        .map_err(needs_upgrade)
+    connection.call(releases_rpc::PlanRelease, request).await
 }
 
 pub(super) async fn send(
@@ -28,17 +25,6 @@ pub(super) async fn send(
     request: &ReleaseRequest,
 ) -> Result<ReleasePlan, Error> {
     connection.call(releases_rpc::SubmitRelease, request).await
-}
-
-pub(super) fn needs_upgrade(error: Error) -> Error {
-    match error {
-        Error::Rejected { exception, .. } if exception == "Unimplemented" => Error::InvalidInput(
-            "nothing was changed, because the servers are older than this `ctl` and cannot do this\n\
-             hint: upgrade them first with `ctl upgrade`, or use the `ctl` of their version"
-                .to_owned(),
-        ),
-        other => other,
-    }
 }
 
 /// Fails unless the whole plan can be applied.
@@ -63,7 +49,7 @@ pub(super) fn verify(plan: &ReleasePlan, flags: &Flags) -> Result<(), Error> {
     Ok(())
 }
 
-/// Asks on a terminal. A script only gets warnings, because earlier versions deployed such files.
+/// Asks on a terminal. A script only gets warnings.
 pub(super) fn raise_concerns(plan: &ReleasePlan, flags: &Flags) -> Result<(), Error> {
     if plan.concerns.is_empty() || flags.has_seen_concerns {
         return Ok(());

@@ -12,7 +12,7 @@ use roadstead_compose::source::{Files, Source};
 use roadstead_core::arn::short_name;
 use roadstead_core::state::document::project::{PRODUCTION, slug};
 
-use super::record::{self, unless_unavailable};
+use super::record::{self, unless_denied};
 
 /// Names a deployed project.
 #[derive(Debug, Default, Clone, clap::Args)]
@@ -160,12 +160,12 @@ impl Selection {
 }
 
 impl Target {
-    /// Returns an empty response if the servers are older, or the user may not read the project.
+    /// Returns an empty response if the user may not read the project. Use it only to search for the project's cluster.
     pub(super) async fn configuration_of(
         &self,
         name: &str,
     ) -> Result<GetConfigurationResponse, Error> {
-        unless_unavailable(self.require_configuration(name).await)
+        unless_denied(self.require_configuration(name).await)
     }
 
     pub(super) async fn require_configuration(

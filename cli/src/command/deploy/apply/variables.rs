@@ -150,10 +150,7 @@ fn values(arguments: Vec<String>, is_secret: bool) -> Result<Vec<VariableValue>,
 }
 
 async fn change(target: &Target, changes: VariableChanges, options: Options) -> Result<(), Error> {
-    target
-        .require_configuration(&target.name)
-        .await
-        .map_err(submit::needs_upgrade)?;
+    target.require_configuration(&target.name).await?;
     if target.describe().await?.project.is_none() && target.preview.is_some() {
         return Err(Error::InvalidInput(target.not_running().await));
     }
@@ -250,8 +247,7 @@ async fn list(target: &Target) -> Result<(), Error> {
     };
     let response = connection
         .call(projects_rpc::ListVariables, &request)
-        .await
-        .map_err(submit::needs_upgrade)?;
+        .await?;
     connection.show(&response, |response| table(&target.name, response))
 }
 

@@ -90,12 +90,7 @@ pub(super) async fn run(connection: &Connection, create: Create) -> Result<(), E
         definition(connection, &mut transaction, &request, &edits, ports, size).await?;
     roadstead_project::defaults::add_safety(&mut request);
     let response = transaction
-        .commit_with(
-            connection,
-            ecs_rpc::CreateService,
-            request.clone(),
-            |request| &mut request.task_definition,
-        )
+        .commit_with(connection, ecs_rpc::CreateService, &request)
         .await?;
     safety::print_warnings(response.service.as_ref());
     let show = |response: &CreateServiceResponse| {

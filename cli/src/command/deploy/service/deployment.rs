@@ -152,12 +152,9 @@ pub(super) async fn list(connection: &Connection, service: &str) -> Result<(), E
 
 /// Returns the ARN of the deployment that a rollback stops, as the server has chosen it.
 pub(super) fn stopped_by_rollback(view: &ServiceView) -> Option<String> {
-    let Some(arn) = &view.rollback_deployment_arn else {
-        // A server older than 0.3.0 leaves the choice to `ctl`.
-        let current = under_way(view).filter(|current| current.lifecycle_stage.is_some())?;
-        return current.service_deployment_arn.clone();
-    };
-    (!arn.is_empty()).then(|| arn.clone())
+    view.rollback_deployment_arn
+        .clone()
+        .filter(|arn| !arn.is_empty())
 }
 
 fn under_way(view: &ServiceView) -> Option<&ServiceDeployment> {

@@ -199,12 +199,7 @@ pub(crate) async fn send(
     watch: Option<Watch>,
 ) -> Result<(), Error> {
     let response = transaction
-        .commit_with(
-            connection,
-            ecs_rpc::UpdateService,
-            request.clone(),
-            |request| &mut request.task_definition,
-        )
+        .commit_with(connection, ecs_rpc::UpdateService, &request)
         .await?;
     safety::print_warnings(response.service.as_ref());
     response.service.iter().for_each(safety::announce_gap);

@@ -154,18 +154,15 @@ pub(crate) async fn run(connection: &Connection, mut run: Run) -> Result<(), Err
 
     let mut container = None;
     if wait || overrides != ContainerOverride::default() || size != Size::default() {
-        let definition = describe(connection, &mut transaction, &mut request).await?;
+        let definition = describe(connection, &transaction, &request).await?;
         let name = only_essential(&definition.container_definitions, overrides.name.as_deref())?;
         container = Some(name.to_owned());
         size.set(&mut request, &definition, name);
         set(&mut request, name, overrides);
     }
     let response = transaction
-        .commit_with(connection, ecs_rpc::RunTask, request.clone(), |request| {
-            &mut request.task_definition
-        })
+        .commit_with(connection, ecs_rpc::RunTask, &request)
         .await?;
-    size.check(&response);
     // The file may name the cluster.
     let connection = &connection.to_cluster(request.cluster.clone());
     if let (true, Some(container), [task]) = (wait, container, response.tasks.as_slice()) {
@@ -180,21 +177,15 @@ pub(crate) async fn run(connection: &Connection, mut run: Run) -> Result<(), Err
 /// Describes the revision that the request runs, which may exist only in the transaction.
 async fn describe(
     connection: &Connection,
-    transaction: &mut Transaction,
-    request: &mut RunTaskRequest,
+    transaction: &Transaction,
+    request: &RunTaskRequest,
 ) -> Result<TaskDefinition, Error> {
-    let Some(definition) = transaction.preview_revision(connection).await? else {
-        let response = task_definition::describe(connection, request.task_definition()).await?;
-        return Ok(response.task_definition.unwrap_or_default());
-    };
-
-    // An older server has registered it, and the family may get a newer revision at any time.
-    if transaction.is_empty() {
-        request
-            .task_definition
-            .clone_from(&definition.task_definition_arn);
+    if let Some(definition) = transaction.preview_revision(connection).await? {
+        return Ok(definition);
     }
-    Ok(definition)
+
+    let response = task_definition::describe(connection, request.task_definition()).await?;
+    Ok(response.task_definition.unwrap_or_default())
 }
 
 /// Returns a task definition that runs these images.

@@ -48,9 +48,7 @@ pub(super) fn bill(bill: &DescribeCostResponse, since: &str) -> String {
 }
 
 fn fargate_summary(bill: &DescribeCostResponse) -> String {
-    let Some(total) = bill.fargate_total else {
-        return "The comparison with Fargate needs servers of version 0.4.0.".to_owned();
-    };
+    let total = bill.fargate_total();
     let tasks = if bill.groups.iter().all(|group| group.fargate_cost.is_some()) {
         "the same tasks"
     } else {

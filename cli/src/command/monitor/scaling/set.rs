@@ -107,10 +107,7 @@ async fn put(
     }
 
     // An alarm needs its policy's ARN, which follows from the policy's name.
-    let responses = match transaction.dry_run(connection).await? {
-        Some(responses) => responses,
-        None => std::mem::take(&mut transaction).commit(connection).await?,
-    };
+    let responses = transaction.dry_run(connection).await?;
     for ((_, alarm), response) in policies.into_iter().zip(&responses[1..]) {
         if let Some(mut alarm) = alarm {
             alarm["AlarmActions"] = json!([json_output(response)?["PolicyARN"]]);

@@ -37,7 +37,7 @@ impl Entrance {
     }
 }
 
-/// `main` is read even if the record lacks it, as it does if the user may not read projects.
+/// `main` is read even if the record lacks it, as it does if the project is in another cluster.
 pub(super) async fn all(
     connection: &Connection,
     record: &Record,

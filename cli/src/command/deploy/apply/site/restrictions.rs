@@ -12,7 +12,7 @@ use roadstead_core::state::document::project::variables_prefix;
 use roadstead_core::state::load_balancer::HeaderSecret;
 use roadstead_project::plan::groups;
 
-use super::super::record::{self, is_unavailable};
+use super::super::record;
 use super::super::target::Target;
 use super::entrances::{self, Entrance};
 use super::hosts::Host;
@@ -61,16 +61,14 @@ pub(super) async fn inherit(
 
     let base = record::fetch(&target.connection, Some(target.base.clone())).await?;
     let main = main_load_balancer(&target.base);
-    let originals = match entrances::all(&target.connection, &base, &main).await {
-        Err(error) if is_unavailable(&error) => {
+    let originals = entrances::all(&target.connection, &base, &main)
+        .await
+        .inspect_err(|_| {
             eprintln!(
-                "warning: the preview does not get the access restrictions of {}: {error}",
+                "the preview was not deployed, because the access restrictions of {} cannot be read",
                 target.base
             );
-            Vec::new()
-        }
-        originals => originals?,
-    };
+        })?;
 
     // A host name that the project does not have yet is restricted like its main one.
     let counterpart = |host: &Host| {

@@ -96,22 +96,18 @@ async fn dry_run(
     let mut transaction = Transaction::default();
     transaction.add(&ecs_rpc::RegisterTaskDefinition, request);
 
-    let unchecked = |reason: &str| {
-        Ok(Err((
-            Outcome::Unknown,
-            format!("They were not checked: {reason}"),
-        )))
-    };
     match transaction.dry_run(connection).await {
-        Ok(Some(responses)) => {
+        Ok(responses) => {
             let response = ecs_rpc::RegisterTaskDefinition.decode_response(&responses[0])?;
             Ok(Ok(response.task_definition.unwrap_or_default()))
         }
-        Ok(None) => unchecked("a server is older than 0.5.0."),
         // Terraform may have other permissions.
         Err(Error::Rejected {
             message, exception, ..
-        }) if exception == "AccessDeniedException" => unchecked(&message),
+        }) if exception == "AccessDeniedException" => Ok(Err((
+            Outcome::Unknown,
+            format!("They were not checked: {message}"),
+        ))),
         Err(Error::Rejected { message, .. }) => Ok(Err((Outcome::Rejected, message))),
         Err(error) => Err(error),
     }

@@ -1,8 +1,6 @@
 //! `--cpu` and `--memory`: override the size in the task definition.
 
-use roadstead_client::proto::ecs::{
-    ContainerDefinition, RunTaskRequest, RunTaskResponse, TaskDefinition, TaskOverride,
-};
+use roadstead_client::proto::ecs::{ContainerDefinition, RunTaskRequest, TaskDefinition};
 
 /// CPU and memory overrides, in CPU units and MiB.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, clap::Args)]
@@ -94,25 +92,6 @@ impl Size {
         let too_much = |reservation: &i32| size.memory.is_some_and(|limit| *reservation > limit);
         if own.memory_reservation.as_ref().is_some_and(too_much) {
             changed.memory_reservation = size.memory;
-        }
-    }
-
-    /// Warns if an older server ignored the size overrides.
-    pub(super) fn check(self, response: &RunTaskResponse) {
-        let overrides = response
-            .tasks
-            .iter()
-            .filter_map(|task| task.overrides.as_ref());
-        let known = |overrides: &TaskOverride| {
-            let mut containers = overrides.container_overrides.iter();
-            let of_task = overrides.cpu.is_some() || overrides.memory.is_some();
-            of_task
-                || containers.any(|container| container.cpu.is_some() || container.memory.is_some())
-        };
-        if self != Self::default() && !overrides.clone().all(known) {
-            eprintln!(
-                "warning: the server is older than this ctl and has ignored --cpu and --memory"
-            );
         }
     }
 }
