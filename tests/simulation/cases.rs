@@ -155,13 +155,7 @@ fn a_volume_has_one_writer_through_moves_and_failovers() {
     if named().is_some() {
         return;
     }
-    let mut trace = Vec::new();
-    for seed in FIRST_VOLUME_SEED..FIRST_VOLUME_SEED + 10 {
-        let outcome = run(seed, Plan::from_seed(seed));
-        assert!(outcome.violation.is_none(), "{}", outcome.story());
-        trace.extend(outcome.trace);
-    }
-    for event in [
+    let mut missing = vec![
         "completed: manual move",
         "completed: automatic move",
         "completed: manual restore",
@@ -170,12 +164,18 @@ fn a_volume_has_one_writer_through_moves_and_failovers() {
         "the user cancels",
         "pauses task",
         "kills fenced task",
-    ] {
-        assert!(
-            trace.iter().any(|line| line.contains(event)),
-            "no trace contains '{event}'"
-        );
+    ];
+
+    // Any change to the product shifts what a seed does, so the seeds continue until every event has occurred.
+    for (index, seed) in (FIRST_VOLUME_SEED..).take(40).enumerate() {
+        if index >= 10 && missing.is_empty() {
+            break;
+        }
+        let outcome = run(seed, Plan::from_seed(seed));
+        assert!(outcome.violation.is_none(), "{}", outcome.story());
+        missing.retain(|event| !outcome.trace.iter().any(|line| line.contains(event)));
     }
+    assert!(missing.is_empty(), "no trace contains {missing:?}");
 }
 
 #[test]

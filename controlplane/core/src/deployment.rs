@@ -49,7 +49,6 @@ use crate::state::service::{
 use crate::state::task::{DesiredStatus, NewTask, StopCode, TaskService};
 use crate::state::task_definition::TaskDefinition;
 use crate::{ClusterState, Command, Rejection, Timestamp};
-pub use incumbent::source_activation;
 pub(crate) use incumbent::{incumbent, incumbent_of_next};
 pub use monitor::{BalancerReports, monitor, monitored};
 use pass::Pass;

@@ -214,8 +214,6 @@ pub struct LogStore {
     folder: PathBuf,
     capacity: u64,
     size: AtomicU64,
-    /// Whether it had logs and no compressed block when it was opened, as version 0.2.0 leaves it.
-    pub was_plain: bool,
     /// Lock this before a log, never after.
     logs: Mutex<BTreeMap<String, Arc<Entry>>>,
     /// By group. An eviction holds the lock, so that only one runs at a time.
@@ -257,10 +255,6 @@ impl LogStore {
         }
         Ok(Self {
             losses: space::read_losses(&folder).into(),
-            was_plain: size > 0
-                && logs
-                    .values()
-                    .all(|entry| entry.log.lock().segments.is_empty()),
             folder,
             capacity,
             size: size.into(),

@@ -18,7 +18,6 @@ mod upkeep;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use roadstead_logs::LogStore;
@@ -39,8 +38,6 @@ use crate::{Config, disk};
 pub(crate) const FOLDER: &str = "logs";
 /// So many threads write, and as many read. Raft's log needs the others.
 const THREADS: usize = 2;
-/// For this long, a failed upgrade can still return a server to its previous version.
-const ROLLBACK_WINDOW: Duration = Duration::from_mins(15);
 
 #[derive(Debug)]
 pub(crate) struct ContainerLogs {
@@ -51,7 +48,6 @@ pub(crate) struct ContainerLogs {
     metrics: Arc<Metrics>,
     /// Opened on first use, so that a large index does not delay raft.
     store: OnceCell<Arc<LogStore>>,
-    started_at: Instant,
     writers: Arc<Semaphore>,
     readers: Arc<Semaphore>,
     intake: intake::Intake,
@@ -81,7 +77,6 @@ impl ContainerLogs {
             registry: Arc::clone(registry),
             metrics: Arc::clone(metrics),
             store: OnceCell::new(),
-            started_at: Instant::now(),
             writers: Semaphore::new(THREADS).into(),
             readers: Semaphore::new(THREADS).into(),
             intake: intake::Intake::new(),
@@ -94,18 +89,6 @@ impl ContainerLogs {
             failures: Mutex::default(),
             summary: Mutex::default(),
         }
-    }
-
-    /// Version 0.2.0 can neither list nor read compressed blocks.
-    pub(crate) fn has_old_server(&self) -> bool {
-        self.node.has_member_before_format(12)
-    }
-
-    fn may_compress(&self) -> bool {
-        !self.has_old_server()
-            && self.store.get().is_some_and(|store| {
-                !store.was_plain || self.started_at.elapsed() > ROLLBACK_WINDOW
-            })
     }
 
     async fn store(&self) -> Result<Arc<LogStore>, Status> {

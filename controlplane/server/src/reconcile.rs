@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use roadstead_client::tick::Ticks;
 use roadstead_core::network::links::LinkEvaluator;
-use roadstead_core::{ClusterState, Command, deployment, volumes};
+use roadstead_core::{ClusterState, Command, volumes};
 use tokio::time::{Instant, sleep_until};
 use tokio_util::task::TaskTracker;
 use tracing::warn;
@@ -100,34 +100,15 @@ fn spawn<L: Log>(
         LoopTrigger::Often,
         Box::new(move |state, leader_term| liveness::decide(state, leader_term, &settings)),
     );
-    let members = Arc::clone(log);
     start(
         "activations",
         LoopTrigger::Seldom,
-        Box::new(move |state, _| {
-            let activations = [
-                (state.limits_activation(), 13),
-                (deployment::source_activation(state), 13),
-                (state.higher_limits_activation(), 14),
-            ];
-            let allowed = |(command, format): (Option<_>, _)| {
-                command.filter(|_| !members.has_member_before_format(format))
-            };
-            activations.into_iter().filter_map(allowed).collect()
-        }),
+        Box::new(|state, _| state.activations()),
     );
-    let members = Arc::clone(log);
     start(
         "crash-loops",
         LoopTrigger::Seldom,
-        Box::new(move |state, _| {
-            let marks = roadstead_core::release::mark_crash_loops(state, crate::clock::now());
-            Vec::from_iter(
-                marks
-                    .into_iter()
-                    .filter(|_| !members.has_member_before_format(14)),
-            )
-        }),
+        Box::new(|state, _| roadstead_core::release::mark_crash_loops(state, crate::clock::now())),
     );
     let (retention, mut reaper) = (config.retention, reaper::Reaper::default());
     start(
@@ -140,17 +121,10 @@ fn spawn<L: Log>(
         Arc::clone(leader_term),
         dependencies.metrics.clone(),
     ));
-    let members = Arc::clone(log);
     start(
         "schedules",
         LoopTrigger::Seldom,
-        Box::new(move |state, _| {
-            let mut runs = schedules::decide(state);
-            if !runs.is_empty() && members.has_member_before_format(14) {
-                runs.iter_mut().for_each(Command::drop_derived_values);
-            }
-            runs
-        }),
+        Box::new(|state, _| schedules::decide(state)),
     );
     let policies = Vec::from_iter(
         config
@@ -174,7 +148,7 @@ fn spawn<L: Log>(
         LoopTrigger::Seldom,
         Box::new(|state, _| roadstead_core::max_runtime::stop_overdue(state, crate::clock::now())),
     );
-    let (members, outages) = (Arc::clone(log), dependencies.outages.clone());
+    let outages = dependencies.outages.clone();
     start(
         "volume-schedule",
         LoopTrigger::Seldom,
@@ -182,7 +156,6 @@ fn spawn<L: Log>(
             let conditions = volumes::Conditions {
                 now: crate::clock::now(),
                 outage: &|host| outages.length(host),
-                has_format_13: !members.has_member_before_format(13),
             };
             volumes::start_due_jobs(state, &conditions, &mut crate::id::volume_generation)
         }),

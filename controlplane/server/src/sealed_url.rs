@@ -1,6 +1,6 @@
 //! Encrypts, decrypts and redacts the URLs of deployment hooks and alarms, which often contain a token.
 //!
-//! A stored URL is the text of a [`SealedUrl`], or a clear URL from an older server.
+//! A stored URL is the text of a [`SealedUrl`], or a clear URL that an older version stored.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -72,19 +72,12 @@ impl Store {
         mut commands: Vec<Command>,
     ) -> BoxFuture<'_, Result<Vec<Result<(), Rejection>>, ApiError>> {
         Box::pin(async move {
-            if let Some(id) = trace::request_id().filter(|_| self.node.has_format_14()) {
+            if let Some(id) = trace::request_id() {
                 for command in &mut commands {
-                    command.set_request_id(Some(&id));
+                    command.set_request_id(&id);
                 }
             }
 
-            // A request that the last release accepted must also succeed during an upgrade.
-            for downgrade in [Command::drop_derived_values, Command::drop_declared_values] {
-                if self.node.check_formats(&commands).is_ok() {
-                    break;
-                }
-                commands.iter_mut().for_each(downgrade);
-            }
             let Some(scratch) = &self.scratch else {
                 return Ok(self.node.propose(commands).await?);
             };
@@ -98,15 +91,8 @@ impl Store {
     /// Writes all of these admitted commands, or none.
     fn submit_atomic(&self, mut commands: Vec<Command>) -> BoxFuture<'_, Result<(), ApiError>> {
         Box::pin(async move {
-            if commands.len() > 1 && self.node.has_format_13() {
+            if commands.len() > 1 {
                 commands = vec![Command::Atomic(commands)];
-            } else if commands.len() > 1 {
-                // An older server applies each command separately, so only a concurrent write can cause a partial result.
-                let mut state = ClusterState::clone(&*self.read().await?);
-                for command in &commands {
-                    state.apply(command.clone())?;
-                }
-                commands.retain(|command| !command.is_precondition());
             }
             if !commands.is_empty() {
                 self.submit(commands)

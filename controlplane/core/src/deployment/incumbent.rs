@@ -8,13 +8,10 @@
 use std::collections::BTreeSet;
 
 use super::pass::{Member, Pass};
-use crate::Command;
 use crate::fitness::Fitness;
 use crate::id::TaskId;
 use crate::state::ClusterState;
-use crate::state::keys::ServiceKey;
 use crate::state::service::{Deployment, RolloutState, Service, ServiceStatus};
-use crate::state::settings::SettingChange;
 use crate::state::task::{DesiredStatus, LastStatus};
 
 /// A number of tasks to start for one deployment.
@@ -70,26 +67,6 @@ fn most_proved<'a>(
         .source
         .filter(|_| state.settings.restarts_sources);
     found.or_else(|| older.find(|deployment| Some(deployment.id) == source))
-}
-
-/// Returns the command that lets a rollout restart the deployment from which it began, even if that one never completed.
-///
-/// An older server would reject those starts, so `apply` allows them only after this command. It is written when a service first needs it.
-#[must_use]
-pub fn source_activation(state: &ClusterState) -> Option<Command> {
-    let is_needed = |service: &Service| {
-        let source = service.primary().source;
-        let has_source = service.deployments.iter().any(|deployment| {
-            Some(deployment.id) == source && deployment.rollout_state != RolloutState::Failed
-        });
-        has_source && service.status == ServiceStatus::Active && incumbent(state, service).is_none()
-    };
-    (!state.settings.restarts_sources
-        && state
-            .services
-            .find(ServiceKey::Unsettled)
-            .any(|service| is_needed(service)))
-    .then_some(Command::ChangeSetting(SettingChange::RestartSources))
 }
 
 impl<'a> Pass<'a> {

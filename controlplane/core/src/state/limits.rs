@@ -1,9 +1,9 @@
 //! The limits that all users of a control plane share. Only growth is rejected, so existing resources above a limit remain.
 //! `health::limits` reports those that are nearly reached.
 //!
-//! Format 12 has no limit on projects, previews or volumes, and its commands must have the same result on every server. `apply` therefore
-//! enforces the limits only after the command from [`ClusterState::limits_activation`]. The scheduler and the API
-//! always check them. The same command lifts format 12's limit of 256 hosts in the task network.
+//! Format 12 has no limit on projects, previews or volumes, and its logs must replay as they ran. `apply` therefore enforces the limits
+//! only after a command from [`ClusterState::activations`]. The scheduler and the API always check them. The same command lifts
+//! format 12's limit of 256 hosts in the task network.
 
 use std::collections::BTreeSet;
 
@@ -57,32 +57,22 @@ pub(crate) fn preview_of(document: &str) -> Option<String> {
 }
 
 impl ClusterState {
-    /// Returns the command that makes `apply` enforce the limits, once the state is halfway to one of them.
-    ///
-    /// Smaller installations never write it, so it cannot stop an older server that the leader has not heard from yet.
+    /// Returns the commands that turn on the rules that old logs replay without. The leader writes them as soon as it can.
     #[must_use]
-    pub fn limits_activation(&self) -> Option<Command> {
-        let is_needed = !self.settings.enforces_limits
-            && (self.volumes.len() >= MAX_VOLUMES / 2
-                || self.network.hosts.len() >= super::network::MESH_HOSTS / 2
-                || self.has_documents(DocumentKind::Project, MAX_PROJECTS / 2));
-        is_needed.then_some(Command::ChangeSetting(SettingChange::EnforceLimits))
-    }
-
-    /// Returns the command that gives uploads their own budget and allows more log streams, once the old limits are half used.
-    ///
-    /// A server of format 13 would reject what the higher limits allow, so `apply` uses them only after this command.
-    #[must_use]
-    pub fn higher_limits_activation(&self) -> Option<Command> {
-        let uploads_matter = || {
-            self.secrets.has(SecretKey::Upload)
-                && (self.secrets.len() >= MAX_SECRETS / 2
-                    || self.sealed_bytes() >= MAX_SEALED_BYTES / 2)
-        };
-        let streams_matter =
-            || self.has_documents(DocumentKind::LogStream, MAX_DOCUMENTS_PER_KIND / 2);
-        let is_needed = !self.settings.has_higher_limits && (uploads_matter() || streams_matter());
-        is_needed.then_some(Command::ChangeSetting(SettingChange::RaiseLimits))
+    pub fn activations(&self) -> Vec<Command> {
+        let switches = [
+            (self.settings.enforces_limits, SettingChange::EnforceLimits),
+            (self.settings.has_higher_limits, SettingChange::RaiseLimits),
+            (
+                self.settings.restarts_sources,
+                SettingChange::RestartSources,
+            ),
+        ];
+        switches
+            .into_iter()
+            .filter(|(is_on, _)| !is_on)
+            .map(|(_, change)| Command::ChangeSetting(change))
+            .collect()
     }
 
     /// Returns whether there are at least `count` documents of this kind. A small state answers without reading any.
@@ -251,14 +241,13 @@ mod tests {
             (PREVIEW, MAX_PREVIEWS, PROJECT, "limit of 2000 previews"),
         ] {
             let mut state = ClusterState::default();
-            assert!(state.limits_activation().is_none());
             for number in 0..count {
                 put(&mut state, &number.to_string(), full).unwrap();
             }
-            let activation = state.limits_activation().unwrap();
-            assert!(crate::format::unknown_to(12, &activation).is_some());
-            state.apply(activation).unwrap();
-            assert!(state.limits_activation().is_none());
+            for activation in state.activations() {
+                state.apply(activation).unwrap();
+            }
+            assert!(state.activations().is_empty());
 
             let rejection = put(&mut state, "new", full).unwrap_err();
             assert!(rejection.message.contains(message), "{rejection}");

@@ -38,10 +38,10 @@ pub struct NewParameter {
     pub value: Sealed,
     #[serde(default)]
     pub declared: DeclaredParameterSettings,
-    /// False while a server of version 0.2.0 is a member, because it stores only the newest value.
+    /// False only in old logs, which must replay without a history.
     #[serde(default)]
     pub keeps_history: bool,
-    /// The caller's ARN. `None` while a server from before format 13 is a member.
+    /// The caller's ARN. `None` in logs from before format 13.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changed_by: Option<String>,
 }

@@ -38,13 +38,13 @@ pub struct Settings {
     /// Set by the leader, not by an admin. See [`super::limits`].
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub enforces_limits: bool,
-    /// Set by the leader. See [`crate::deployment::source_activation`].
+    /// Set by the leader. A rollout may restart the deployment from which it began, even if that one never completed.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub restarts_sources: bool,
-    /// Set by the leader. See [`super::ClusterState::higher_limits_activation`].
+    /// Set by the leader. Uploads have their own budget, and the limit on log streams is higher.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_higher_limits: bool,
-    /// Set by the first atomic write. It shows that every server reads format 13, even one that cannot be asked.
+    /// Set by the first atomic write. Until then, `apply` follows the rules of logs from before format 13.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_atomic_writes: bool,
 }

@@ -141,7 +141,7 @@ pub(super) fn destination(
             }
         };
     }
-    let reason = first_obstacle.unwrap_or_else(|| "the destination must be another host of its cluster, and both hosts must have joined with a token and run version 0.3.0 or later".to_owned());
+    let reason = first_obstacle.unwrap_or_else(|| "the destination must be another host of its cluster, and both hosts must have joined with a token".to_owned());
     Err(Rejection::client(format!(
         "Volume {} cannot go to another host: {reason}.",
         id.name

@@ -31,7 +31,7 @@ pub struct Planner<'a> {
 impl Planner<'_> {
     /// Fails if no job could ever copy a volume.
     pub fn check_supported(&self, id: &VolumeId) -> Result<(), Rejection> {
-        self.check_version(&self.state.volume(id)?.container_instance)?;
+        self.check_capability(&self.state.volume(id)?.container_instance)?;
         if Group::around(self.state, id).is_bind(self.state, id) {
             return reject(format!(
                 "Volume {} is a bind mount of a host directory, so it cannot have snapshots. Remove its driverOpts, and copy its files in with `ctl volume restore`.",
@@ -190,13 +190,13 @@ impl Planner<'_> {
                 self.state.host_name(host)
             ));
         }
-        self.check_version(host).map(|()| host)
+        self.check_capability(host).map(|()| host)
     }
 
-    fn check_version(&self, host: &ContainerInstanceId) -> Result<(), Rejection> {
+    fn check_capability(&self, host: &ContainerInstanceId) -> Result<(), Rejection> {
         match self.state.container_instances.get(host) {
             Some(host) if host.attribute(CAPABILITY).is_none() => reject(format!(
-                "Snapshots and moves need version 0.3.0 on host {} and on all servers. Run `ctl upgrade`.",
+                "The agent on host {} does not support snapshots and moves.",
                 host.host_name
             )),
             Some(_) | None => Ok(()),

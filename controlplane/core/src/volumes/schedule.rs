@@ -39,7 +39,6 @@ pub struct Conditions<'a> {
     pub now: Timestamp,
     /// Returns how long a host has been disconnected, by a monotonic clock. A step of `now` must not start a failover before the lease ends.
     pub outage: &'a dyn Fn(&ContainerInstance) -> Duration,
-    pub has_format_13: bool,
 }
 
 impl std::fmt::Debug for Conditions<'_> {
@@ -76,9 +75,7 @@ pub fn start_due_jobs(
     conditions: &Conditions<'_>,
     new_id: &mut dyn FnMut() -> u64,
 ) -> Vec<Command> {
-    let Conditions {
-        now, has_format_13, ..
-    } = *conditions;
+    let now = conditions.now;
     let mut planner = || Planner {
         state,
         now,
@@ -115,7 +112,7 @@ pub fn start_due_jobs(
     let due = BTreeSet::from_iter(state.volumes.keys().filter_map(|id| {
         let due = snapshot_due_at(state, id, now)?;
         // Only a clock that was ahead leaves such a time. The end of the snapshot corrects it.
-        let is_too_late = has_format_13 && due.since(now) > interval(state, id)? + MAX_CLOCK_SKEW;
+        let is_too_late = due.since(now) > interval(state, id)? + MAX_CLOCK_SKEW;
         (due <= now || is_too_late).then_some((due, id))
     }));
     for (_, id) in due {
@@ -134,7 +131,7 @@ pub fn start_due_jobs(
         .map(|job| {
             VolumeChange::StartJob(
                 Job {
-                    has_format_13,
+                    has_format_13: true,
                     ..job
                 }
                 .into(),

@@ -15,7 +15,7 @@ use roadstead_core::{ClusterState, Command, msgpack};
 use crate::strategies::by;
 use crate::world::{Step, World};
 
-const NEWEST: u32 = 15;
+const NEWEST: u32 = 16;
 
 fn path(version: u32, kind: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))

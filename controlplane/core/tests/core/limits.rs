@@ -81,14 +81,8 @@ fn fill(name: &str, limit: usize, create: impl Fn(usize) -> Command) -> ClusterS
             .apply(create(number))
             .unwrap_or_else(|rejection| panic!("{name}, number {number}: {rejection}"));
 
-        // The leader does this once a second.
-        if number.is_multiple_of(100) {
-            for activation in [state.limits_activation(), state.higher_limits_activation()]
-                .into_iter()
-                .flatten()
-            {
-                state.apply(activation).expect("an activation");
-            }
+        for activation in state.activations() {
+            state.apply(activation).expect("an activation");
         }
     }
 
@@ -128,10 +122,6 @@ fn a_log_from_before_format_14_keeps_the_old_limit_on_uploads() {
     let mut state = state();
     (0..512).for_each(|number| drop(state.apply(upload(number, 64 << 10)).unwrap()));
     assert!(state.apply(secret("prod/key", 30)).is_err());
-    assert!(
-        roadstead_core::format::unknown_to(13, &state.higher_limits_activation().unwrap())
-            .is_some()
-    );
 }
 
 #[test]

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use roadstead_core::format::{FORMAT, unknown_to};
+use roadstead_core::format::{FORMAT, MIN_RUNNING_FORMAT, unknown_to};
 
 use crate::probe;
 
@@ -20,7 +20,7 @@ fn file(format: u32) -> String {
 /// Returns the newest released format and its paths.
 fn released() -> (u32, BTreeSet<String>) {
     let read = |format| Some((format, fs::read_to_string(file(format)).ok()?));
-    let (format, text) = (1..=FORMAT)
+    let (format, text) = (MIN_RUNNING_FORMAT..=FORMAT)
         .rev()
         .find_map(read)
         .expect("a released format is recorded");

@@ -108,30 +108,3 @@ fn an_update_that_is_based_on_an_older_revision_is_refused() {
         Exception::ConflictException
     );
 }
-
-#[test]
-fn the_flags_that_an_older_server_drops_can_be_cleared() {
-    let (state, _log) = World::new(100, 200).into_parts();
-    let instance = state.container_instances.values().next().unwrap();
-    let start = |flag| Command::StartTasks {
-        tasks: vec![NewTask {
-            id: TaskId::new("a"),
-            cluster: instance.cluster.clone(),
-            task_definition: state.task_definitions.keys().next().unwrap().clone(),
-            container_instance: instance.id.clone(),
-            service: None,
-            group: None,
-            started_by: None,
-            overrides: Vec::new(),
-            settings: TaskSettings {
-                execute_command: flag,
-                public_ip: flag,
-                ..TaskSettings::default()
-            },
-        }],
-        at: instance.registered_at,
-    };
-    let mut command = start(true);
-    command.clear_task_flags();
-    assert_eq!(command, start(false));
-}

@@ -117,8 +117,9 @@ fn at_the_limit_a_restore_replaces_a_volume_but_creates_none() {
     before_activation.volumes.remove(&data());
     restore(&mut before_activation, &volume.container_instance).unwrap();
 
-    let activation = state.limits_activation().unwrap();
-    state.apply(activation).unwrap();
+    for activation in state.activations() {
+        state.apply(activation).unwrap();
+    }
     restore(&mut state, &volume.container_instance).unwrap();
     state.volumes.remove(&data());
     let rejection = restore(&mut state, &volume.container_instance).unwrap_err();

@@ -3,7 +3,6 @@
 use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::state::service::ServiceUpdate;
 use roadstead_core::state::task::{HealthStatus, LastStatus};
-use roadstead_core::{Command, format};
 
 use crate::fleet::Fleet;
 
@@ -98,25 +97,4 @@ fn a_renamed_gpu_is_not_assigned_twice() {
     );
     fleet.run_healthy_for(30);
     assert_eq!(assigned(&fleet), ["GPU-x", "GPU-y"]);
-}
-
-#[test]
-fn a_server_of_format_11_never_receives_a_definition_with_gpus() {
-    let fleet = fleet(0);
-    let definition = fleet
-        .state
-        .task_definitions
-        .values()
-        .next()
-        .unwrap()
-        .content
-        .clone();
-    let command = Command::RegisterTaskDefinition {
-        definition,
-        at: fleet.now,
-    };
-    assert_eq!(
-        format::unknown_to(11, &command).unwrap(),
-        "RegisterTaskDefinition with GPUs"
-    );
 }

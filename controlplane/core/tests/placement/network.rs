@@ -503,7 +503,9 @@ fn hosts_beyond_the_mesh_use_the_tunnel_and_probe_only_their_neighbours() {
         after,
     }));
     assert_eq!(fleet.subnets(), mesh, "format 12 has the same result");
-    fleet.apply(fleet.state.limits_activation().unwrap());
+    for activation in fleet.state.activations() {
+        fleet.apply(activation);
+    }
     assert_eq!(fleet.subnets()[..256], mesh);
     assert_eq!(BTreeSet::from_iter(fleet.subnets()).len(), 270);
 

@@ -239,14 +239,12 @@ fn a_first_deployment_that_never_completed_replaces_its_crashed_task() {
         at: fleet.now,
     });
     fleet.run_for(5);
-    assert_eq!(
-        roadstead_core::deployment::source_activation(&fleet.state),
-        None
-    );
+    for activation in fleet.state.activations() {
+        fleet.apply(activation);
+    }
     for task in &old {
         fleet.report(&task.id, LastStatus::Stopped, HealthStatus::Unknown);
     }
-    fleet.apply(roadstead_core::deployment::source_activation(&fleet.state).unwrap());
     fleet.run_for(60);
     assert!(
         fleet

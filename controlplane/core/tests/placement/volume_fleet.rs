@@ -201,7 +201,6 @@ impl Fleet {
                 now.distance(host.connection_changed_at)
                     .saturating_sub(step)
             },
-            has_format_13: true,
         };
         let mut id = self.planner().id;
         let mut commands = volumes::advance_jobs(&self.state, self.now);

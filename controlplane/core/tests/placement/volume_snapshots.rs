@@ -51,8 +51,8 @@ fn a_volume_from_an_older_agent_has_no_snapshots_until_it_is_configured() {
     fleet.join_with("a", &[MOUNTS]);
     fleet.create_writer("db", &["data"], &[], |_| {});
     fleet.join_peer("b");
-    assert_rejected(fleet.planner().snapshot(&data()), "ctl upgrade");
-    assert_rejected(fleet.planner().relocate(&data(), None), "ctl upgrade");
+    assert_rejected(fleet.planner().snapshot(&data()), "does not support");
+    assert_rejected(fleet.planner().relocate(&data(), None), "does not support");
     fleet.join_peer("a");
     fleet.skip_seconds(7200);
     assert!(fleet.schedule_jobs().is_empty());

@@ -181,7 +181,7 @@ impl ContainerLogs {
     ) -> Result<Option<Failure>, Status> {
         self.store().await?;
         let (config, count) = (Arc::clone(&self.config), self.counter());
-        let (now, compresses) = (clock::now().0, self.may_compress());
+        let now = clock::now().0;
         let parts = copies.into_iter().map(
             |LogCopy {
                  stream,
@@ -215,10 +215,8 @@ impl ContainerLogs {
                         .parts
                         .push((stream.clone(), part)),
                 }
-                if compresses {
-                    // The upkeep retries this, and reports a failure.
-                    drop(store.compress(Some(&stream.key()), now));
-                }
+                // The upkeep retries this, and reports a failure.
+                drop(store.compress(Some(&stream.key()), now));
             }
             store.make_room(u64::MAX, now);
             Ok(failure)

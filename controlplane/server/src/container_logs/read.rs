@@ -1,4 +1,4 @@
-//! Lists stored logs, and streams one of them line by line. These calls also work with servers of version 0.2.0.
+//! Lists stored logs, and streams one of them line by line.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, VecDeque};
@@ -219,7 +219,6 @@ impl ContainerLogs {
                 Ok(part) if part.lines.is_empty() => {}
                 Ok(part) if part.begin == from => return Ok(Some(part)),
                 Ok(part) => later.push(part),
-                Err(status) if status.code() == Code::Unimplemented => {}
                 Err(status) => failures.push(status),
             }
         }
@@ -243,9 +242,7 @@ impl ContainerLogs {
         wanted: LogReadOptions,
     ) -> Result<Option<Lines>, Status> {
         let mut from = 0;
-        if !self.has_old_server()
-            && (wanted.tail > 0 || wanted.since > 0 || wanted.max_bytes < u64::MAX)
-        {
+        if wanted.tail > 0 || wanted.since > 0 || wanted.max_bytes < u64::MAX {
             let selector = Selector::Log {
                 task: wanted.task.to_string(),
                 container: wanted.container.clone(),

@@ -187,20 +187,13 @@ impl ContainerLogs {
 
     async fn expire_and_compress(&self) -> Result<(), Status> {
         // A server that is behind could apply a retention period that has been extended.
-        let (state, now, compresses) = (
-            self.node.read().await.ok(),
-            clock::now().0,
-            self.may_compress(),
-        );
+        let state = self.node.read().await.ok();
+        let now = clock::now().0;
         self.queries.expire();
         self.with_store(&self.writers, move |store| {
             let expiry = clock::now_for_expiry().0;
             store.expire(|stream| cutoff(state.as_ref()?, stream, expiry), now);
-            if compresses {
-                store.compress(None, now)
-            } else {
-                Ok(())
-            }
+            store.compress(None, now)
         })
         .await
     }

@@ -43,11 +43,6 @@ pub trait Log: Send + Sync + 'static {
     /// Returns a state that holds every write acknowledged before the call.
     fn read(&self) -> impl Future<Output = Result<Arc<ClusterState>, RaftError>> + Send;
 
-    /// Returns whether another server only reads formats older than `format`.
-    fn has_member_before_format(&self, _format: u32) -> bool {
-        false
-    }
-
     /// Returns the current leader.
     fn leadership(&self) -> Leadership;
 
@@ -70,10 +65,6 @@ pub trait Log: Send + Sync + 'static {
 }
 
 impl Log for Node {
-    fn has_member_before_format(&self, format: u32) -> bool {
-        self.has_member_before_format(format)
-    }
-
     fn watch(&self) -> watch::Receiver<Arc<ClusterState>> {
         self.watch()
     }

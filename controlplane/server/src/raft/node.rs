@@ -202,7 +202,7 @@ impl Node {
     /// Writes several commands in one entry. Each is accepted or rejected independently.
     pub(crate) fn propose(
         &self,
-        mut commands: Vec<Command>,
+        commands: Vec<Command>,
     ) -> BoxFuture<'_, Result<Vec<Result<(), Rejection>>, RaftError>> {
         Box::pin(async move {
             // Leader loops have no author and skip the check, because they cannot wait for an upgrade. Elections favor
@@ -213,9 +213,6 @@ impl Node {
                 return Ok(vec![Err(rejection); commands.len()]);
             }
             let before = self.newest();
-            if !before.settings.strict_permissions && !self.has_format_13() {
-                commands.iter_mut().for_each(Command::clear_task_flags);
-            }
             let mut pauses = Backoff::new(FIRST_PAUSE, MAX_PAUSE);
             let mut proposed = true;
             let written = timeout(DEADLINE, async {
@@ -310,36 +307,6 @@ impl Node {
     /// Returns a receiver of every server's endpoint.
     pub(crate) fn servers(&self) -> watch::Receiver<Endpoints> {
         self.servers.clone()
-    }
-
-    /// Returns whether another member only reads formats older than `format`.
-    pub(crate) fn has_member_before_format(&self, format: u32) -> bool {
-        self.formats.has_before(format)
-    }
-
-    /// Returns whether every server is known to read format 13. A server that has not answered may be older, unless the state has such
-    /// data already.
-    pub(crate) fn has_format_13(&self) -> bool {
-        let state = self.newest();
-        !self.formats.has_before(13)
-            && (state.settings.has_atomic_writes
-                || !state.authors.is_empty()
-                || state.key_rotation.is_some()
-                || self.knows_all_formats())
-    }
-
-    /// Like [`Self::has_format_13`].
-    pub(crate) fn has_format_14(&self) -> bool {
-        !self.formats.has_before(14)
-            && (!self.newest().declarations.is_empty() || self.knows_all_formats())
-    }
-
-    /// Every write calls this several times, so it does not allocate.
-    fn knows_all_formats(&self) -> bool {
-        let metrics = self.raft.metrics();
-        let membership = Arc::clone(&metrics.borrow().membership_config);
-        let mut members = membership.nodes();
-        members.all(|(id, _)| *id == self.id || self.formats.has_answered(*id))
     }
 
     /// Rejects the commands if an older member would misread any of them.

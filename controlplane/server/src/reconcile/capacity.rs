@@ -285,9 +285,7 @@ impl Scaler {
             created_at: at,
             expires_at: at.after(self.provider.policy.join_timeout),
             user: None,
-            cluster: Some(self.provider.policy.cluster.clone()).filter(|_| {
-                self.node.has_format_13() || self.node.newest().settings.strict_permissions
-            }),
+            cluster: Some(self.provider.policy.cluster.clone()),
         };
         self.node
             .write(Command::CreateJoinToken { token, at })

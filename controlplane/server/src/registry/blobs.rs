@@ -74,12 +74,6 @@ impl Registry {
         expected: &Digest,
     ) -> Result<Draft, ApiError> {
         if expected.is_sha512() {
-            if self.node.has_member_before_format(12) {
-                return Err(Rejection::invalid(
-                    "An older server cannot store sha512 digests. Upgrade all servers first.",
-                )
-                .into());
-            }
             draft = draft
                 .into_sha512()
                 .await

@@ -73,11 +73,6 @@ impl Registry {
         if !secret.is_empty() {
             return Ok(());
         }
-        if self.node.has_member_before_format(12) {
-            return Err(Rejection::client(
-                "A bucket needs --bucket-secret until all servers run version 0.3.0.",
-            ));
-        }
         let credentials = self.config.aws_client.credentials().await;
         credentials.map(drop).map_err(|error| {
             Rejection::invalid(format!(

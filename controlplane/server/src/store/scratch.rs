@@ -95,18 +95,10 @@ impl Store {
             commands = scratch.base.preconditions_for(&scratch.commands);
             commands.append(&mut scratch.commands);
         }
-        commands.retain(|command| {
-            !matches!(command, Command::RequireNextRevision(_)) || self.node.has_format_14()
-        });
 
         // The copy has accepted these commands, so the state has changed. The handler decides what that means for its request.
-        let is_atomic = self.node.has_format_13();
         match self.submit_atomic(commands).await {
-            Err(ApiError::Rejected(rejection))
-                if is_atomic || rejection.exception == Exception::Stale =>
-            {
-                Ok(false)
-            }
+            Err(ApiError::Rejected(_)) => Ok(false),
             written => written.map(|()| true),
         }
     }

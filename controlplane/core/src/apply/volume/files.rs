@@ -32,7 +32,7 @@ impl ClusterState {
             },
             |old| Protection::clone(&old.protection),
         );
-        // Otherwise an older server may be applying this command, and must reach the same state.
+        // Otherwise the command is from an old log, which must replay as it ran.
         if is_capable {
             protection.restored_at = old.is_some().then_some(at);
             protection.former_hosts.extend(

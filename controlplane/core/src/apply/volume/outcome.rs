@@ -279,7 +279,7 @@ impl ClusterState {
 
     /// Fences the tasks with volumes on a disconnected host that is being deregistered. A later failover would no longer find them.
     pub(in crate::apply) fn fence_lost_writers(&mut self, host: &ContainerInstanceId) {
-        // Without the capability, an older server may be applying this command, and must reach the same state.
+        // Without the capability, the command is from an old log, which must replay as it ran.
         let is_lost = self.container_instances.get(host).is_some_and(|host| {
             !host.agent_connected && host.attribute(crate::state::volume::CAPABILITY).is_some()
         });

@@ -27,7 +27,6 @@ pub enum DocumentKind {
     LoginProvider,
     BackupSchedule,
     DrillReceipt,
-    // Since format 12. `format` relies on this order.
     Vpc,
     Subnet,
     RouteTable,
@@ -71,9 +70,7 @@ pub enum DocumentKind {
     LogPolicy,
     Project,
     FileSystem,
-    // Since format 13.
     HostPatch,
-    // Since format 14.
     PeeringConnection,
     PrefixList,
     DhcpOptions,

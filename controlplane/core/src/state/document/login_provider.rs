@@ -60,10 +60,6 @@ impl Provider {
     pub fn groups_claim(&self) -> &str {
         self.groups_claim.as_deref().unwrap_or("groups")
     }
-
-    pub(crate) fn needs_format_12(&self) -> bool {
-        !self.scopes.is_empty() || self.groups_claim.is_some() || !self.groups.is_empty()
-    }
 }
 
 /// A user's groups at their latest login. Only the groups that had a role are stored.
@@ -101,8 +97,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::Command;
     use crate::state::document::DocumentId;
-    use crate::{Command, format};
 
     #[test]
     fn a_group_role_needs_an_unexpired_login_at_the_current_provider() {
@@ -118,7 +114,6 @@ mod tests {
             before: None,
             after: Some(provider.to_string()),
         };
-        assert!(format::unknown_to(11, &command).is_some());
         let mut state = ClusterState::default();
         state.apply(command).unwrap();
         for (issuer, group, now, roles) in [

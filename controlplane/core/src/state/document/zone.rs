@@ -21,7 +21,7 @@ pub struct Zone {
     pub name_servers: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub records: Vec<Record>,
-    /// Present once the zone has been written through the Route 53 API. A server of format 11 cannot read such a zone.
+    /// Present once the zone has been written through the Route 53 API.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub route53: Option<Route53Settings>,
 }

@@ -108,28 +108,6 @@ impl Action {
         }
     }
 
-    pub(crate) fn has_disabled_stickiness(&self) -> bool {
-        match self {
-            Self::Forward {
-                disabled_stickiness,
-                ..
-            } => disabled_stickiness.is_some(),
-            Self::Redirect(_) | Self::FixedResponse(_) => false,
-            Self::Authenticate { then, .. } => then.has_disabled_stickiness(),
-        }
-    }
-
-    pub(crate) fn clear_disabled_stickiness(&mut self) {
-        match self {
-            Self::Forward {
-                disabled_stickiness,
-                ..
-            } => *disabled_stickiness = None,
-            Self::Redirect(_) | Self::FixedResponse(_) => {}
-            Self::Authenticate { then, .. } => then.clear_disabled_stickiness(),
-        }
-    }
-
     pub(crate) fn forwards_mut(&mut self) -> Option<&mut Vec<Forward>> {
         match self {
             Self::Forward { groups, .. } => Some(groups),

@@ -91,12 +91,6 @@ impl TlsPolicy {
         }
     }
 
-    /// Returns whether it excludes more than ChaCha20 over TLS 1.2, which no policy allows.
-    #[must_use]
-    pub fn is_strict(self) -> bool {
-        self.needs_tls_1_3() || self.is_fips()
-    }
-
     /// Returns whether ELB would use a FIPS-validated module or offer a post-quantum key exchange.
     #[must_use]
     pub fn has_unsupported_features(self) -> bool {

@@ -8,6 +8,7 @@ use super::{NewTask, Placement, Size, Task};
 use crate::id::{ClusterName, ContainerInstanceId, TaskId};
 use crate::state::ClusterState;
 use crate::state::priority::LowPriority;
+use crate::state::release::ReleaseChange;
 use crate::state::service::LaunchType;
 use crate::{Command, Rejection, Timestamp};
 
@@ -83,14 +84,27 @@ impl TaskSettings {
 }
 
 impl Command {
-    /// Clears the task settings that a server of format 12 would drop, so that all servers keep the same state.
-    pub fn clear_task_flags(&mut self) {
-        for NewTask { settings, .. } in self.new_tasks_mut() {
-            (settings.execute_command, settings.public_ip) = (false, false);
+    /// Records a request's ID in the releases, deployments and tasks that the command starts.
+    pub fn set_request_id(&mut self, id: &str) {
+        if let Self::CreateService { request_id, .. } = self {
+            *request_id = Some(id.to_owned());
+        } else if let Self::UpdateService { update, .. } = self {
+            update.request_id = Some(id.to_owned());
+        } else if let Self::ChangeReleases {
+            change: ReleaseChange::StartRelease { release, .. },
+            ..
+        } = self
+        {
+            release.request_id = Some(id.to_owned());
+        } else if let Self::Authored { command, .. } = self {
+            command.set_request_id(id);
+        }
+        for task in self.new_tasks_mut() {
+            task.settings.request_id = Some(id.to_owned());
         }
     }
 
-    pub(crate) fn new_tasks_mut(&mut self) -> &mut [NewTask] {
+    fn new_tasks_mut(&mut self) -> &mut [NewTask] {
         if let Self::StartTasks { tasks, .. } = self {
             tasks
         } else if let Self::RunSchedule { run, .. } = self {

@@ -475,7 +475,6 @@ fn an_apparmor_profile_needs_a_host_with_apparmor_but_no_access_to_it() {
             definition,
             at: Timestamp(0),
         };
-        assert!(crate::format::unknown_to(13, &command).is_some());
         let mut state = ClusterState::default();
         state.apply(command).unwrap();
         let requirements = state

@@ -32,7 +32,7 @@ pub struct Job {
     pub phase: Phase,
     pub started_at: Timestamp,
     pub warnings: Vec<String>,
-    /// Whether an automatic job may record a loss and correct the times of snapshots, which an older server would not do.
+    /// Whether an automatic job may record a loss and correct the times of snapshots. Jobs in older logs replay without that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_format_13: bool,
 }

@@ -95,7 +95,7 @@ impl Planner<'_> {
         };
         match wanted.or(repository.store.host()).or_else(any) {
             Some(host) if state.is_connected(host) => {
-                self.check_version(host).map(|()| host.clone())
+                self.check_capability(host).map(|()| host.clone())
             }
             Some(host) => reject(format!("Host {} is disconnected.", state.host_name(host))),
             None => reject("No host is connected that could read the snapshot.".to_owned()),

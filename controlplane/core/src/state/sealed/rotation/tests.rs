@@ -3,7 +3,7 @@ use crate::id::CertificateId;
 use crate::state::certificate::Certificate;
 use crate::state::document::sns::TopicMessage;
 use crate::state::document::{self, DocumentId, DocumentKind};
-use crate::{Command, Exception, format};
+use crate::{Command, Exception};
 
 const OLD: &str = "old-key";
 const NEW: &str = "new-key";
@@ -181,10 +181,4 @@ fn replacing_a_lost_key_ends_the_rotation() {
         .name_sealing_key("third-key".to_owned(), Some(NEW))
         .unwrap();
     assert_eq!(state.key_rotation, None);
-}
-
-#[test]
-fn a_server_of_format_12_does_not_know_rotations() {
-    let unknown = format::unknown_to(12, &start(NEW, OLD));
-    assert_eq!(unknown.as_deref(), Some("RotateSealingKey"));
 }
