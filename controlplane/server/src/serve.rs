@@ -4,6 +4,7 @@ mod clone;
 pub(crate) mod services;
 mod standby;
 mod tls;
+mod upgrade;
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -114,6 +115,7 @@ async fn run_as_member(config: &Arc<Config>, stop: CancellationToken) -> Result<
     let listener = listen(&config.socket).await?;
     renewal::before_start(config);
     Box::pin(clone::check(config)).await?;
+    Box::pin(upgrade::check(config)).await?;
     let node = Arc::new(Node::start(config).await?);
     let tasks = TaskTracker::new();
     tasks.spawn(

@@ -4,6 +4,8 @@
 mod copies;
 #[path = "raft/harness.rs"]
 mod harness;
+#[path = "raft/old_version.rs"]
+mod old_version;
 
 use harness::{Server, three};
 use roadstead_proto::ecs::{

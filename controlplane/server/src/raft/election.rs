@@ -332,7 +332,8 @@ impl Elections {
             },
         );
         request.set_timeout(self.max_wait);
-        let answer = self.peers.client(&endpoint)?.pre_vote(request).await?;
+        let mut member = self.peers.consensus_client(id, &endpoint).await?;
+        let answer = member.pre_vote(request).await?;
         Ok(decode(&answer.into_inner().body)?)
     }
 
@@ -344,7 +345,8 @@ impl Elections {
         node: &BasicNode,
         request: &VoteRequest<MemberId>,
     ) -> Result<bool, PeerError> {
-        let mut member = self.peers.client(&node.addr.parse()?)?;
+        let endpoint: Endpoint = node.addr.parse()?;
+        let mut member = self.peers.consensus_client(id, &endpoint).await?;
         let body = encode(request)?;
         let answer = member.vote(request_for(id, Payload { body })).await?;
         Ok(decode::<VoteResult>(&answer.into_inner().body)?.is_ok())

@@ -7,6 +7,7 @@ use std::time::Duration;
 use openraft::BasicNode;
 use openraft::error::ForwardToLeader;
 use roadstead_client::{Endpoint, with_causes};
+use roadstead_core::format::MIN_RUNNING_VERSION;
 use tonic::{Code, Status};
 
 use super::MemberId;
@@ -39,6 +40,11 @@ pub enum RaftError {
     Membership(#[source] Box<dyn Error + Send + Sync>),
     #[error("server {id} was not admitted at {endpoint}, or another server is there; join again")]
     NotAdmitted { id: u64, endpoint: String },
+    #[error(
+        "the server at {endpoint} runs a version older than {min}, which cannot run beside this version; upgrade it to {min} first",
+        min = MIN_RUNNING_VERSION
+    )]
+    UnsupportedServer { endpoint: String },
     #[error("raft has stopped on this server")]
     Stopped(#[source] Box<dyn Error + Send + Sync>),
     /// The leader may or may not have processed the request.
@@ -53,7 +59,9 @@ impl RaftError {
             Self::Log { .. } | Self::Start(_) | Self::NoLeader | Self::NoQuorum(_) => {
                 Code::Unavailable
             }
-            Self::Membership(_) | Self::NotAdmitted { .. } => Code::FailedPrecondition,
+            Self::Membership(_) | Self::NotAdmitted { .. } | Self::UnsupportedServer { .. } => {
+                Code::FailedPrecondition
+            }
             Self::Undecided(_) => Code::DeadlineExceeded,
             Self::Stopped(_) | Self::Leader(_) => Code::Unknown,
         }

@@ -1,7 +1,7 @@
 //! Tracks the format version of each other member, to prevent writes that a member would misread.
 //!
 //! Each member's latest response is used. A member that has never responded does not block writes. If it is too old, it
-//! stops at the first unknown command until it is upgraded.
+//! stops at the first unknown command until it is upgraded. A member before [`MIN_RUNNING_FORMAT`] gets no entries at all.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,14 +10,15 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use openraft::{BasicNode, Raft};
 use parking_lot::Mutex;
-use roadstead_core::format::{FORMAT, unknown_to};
+use roadstead_core::format::{FORMAT, MIN_RUNNING_FORMAT, unknown_to};
 use roadstead_core::{Command, Rejection};
-use roadstead_proto::raft::{ProgressRequest, ProgressResponse};
+use roadstead_proto::raft::ProgressResponse;
 use tokio::sync::watch;
 use tokio::time::timeout;
+use tracing::warn;
 
-use super::network::{Peers, request_for};
-use super::{MemberId, TypeConfig};
+use super::network::Peers;
+use super::{MemberId, RaftError, TypeConfig};
 use crate::raft::log::Endpoints;
 
 const FORMAT_POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -42,22 +43,12 @@ impl Formats {
                     (metrics.id, Arc::clone(&metrics.membership_config))
                 };
                 let others = members.nodes().filter(|(id, _)| **id != own);
-                let asked = others.map(|(id, node)| async {
-                    (
-                        *id,
-                        ask(&peers, *id, node)
-                            .await
-                            .map(|progress| progress.format.max(1)),
-                    )
+                let asked = others.map(|(id, node)| {
+                    let previous = shared.lock().get(id).copied();
+                    poll(&peers, *id, node, previous)
                 });
                 let answers = join_all(asked).await;
-                {
-                    let mut known = shared.lock();
-                    *known = answers
-                        .into_iter()
-                        .filter_map(|(id, format)| Some((id, format.or(known.get(&id).copied())?)))
-                        .collect();
-                }
+                *shared.lock() = answers.into_iter().flatten().collect();
 
                 let pause = if members.nodes().all(|(id, _)| *id == own) {
                     Duration::MAX
@@ -72,16 +63,10 @@ impl Formats {
         formats
     }
 
-    pub(super) fn has_before(&self, format: u32) -> bool {
-        self.0.lock().values().any(|older| *older < format)
-    }
-
+    /// Returns whether a member that takes part in elections runs an older version.
     pub(super) fn has_older(&self) -> bool {
-        self.has_before(FORMAT)
-    }
-
-    pub(super) fn has_answered(&self, member: MemberId) -> bool {
-        self.0.lock().contains_key(&member)
+        let older = MIN_RUNNING_FORMAT..FORMAT;
+        self.0.lock().values().any(|format| older.contains(format))
     }
 
     /// Rejects the commands if an older member would misread any of them.
@@ -100,10 +85,25 @@ impl Formats {
     }
 }
 
+/// Returns a member with its latest known format.
+async fn poll(
+    peers: &Peers,
+    id: MemberId,
+    node: &BasicNode,
+    previous: Option<u32>,
+) -> Option<(MemberId, u32)> {
+    let progress = ask(peers, id, node).await;
+    let format = progress.map(|progress| progress.format).or(previous)?;
+    if format < MIN_RUNNING_FORMAT && previous != Some(format) {
+        let endpoint = node.addr.clone();
+        let error = RaftError::UnsupportedServer { endpoint };
+        warn!(member = id, %error, "a server is excluded from replication");
+    }
+    Some((id, format))
+}
+
 pub(super) async fn ask(peers: &Peers, id: MemberId, node: &BasicNode) -> Option<ProgressResponse> {
     let endpoint: roadstead_client::Endpoint = node.addr.parse().ok()?;
-    let mut client = peers.client(&endpoint).ok()?;
-    let request = request_for(id, ProgressRequest {});
-    let answer = timeout(FORMAT_POLL_INTERVAL, client.progress(request)).await;
-    Some(answer.ok()?.ok()?.into_inner())
+    let answer = timeout(FORMAT_POLL_INTERVAL, peers.progress(id, &endpoint)).await;
+    answer.ok()?.ok()
 }

@@ -8,6 +8,7 @@ use openraft::error::{ClientWriteError, Fatal, RaftError as OpenraftError};
 use openraft::{BasicNode, ChangeMembers, LogId, Membership, RaftMetrics};
 use roadstead_client::faults::crash_point;
 use roadstead_client::{Backoff, Endpoint, EndpointError};
+use roadstead_core::format::MIN_RUNNING_FORMAT;
 use roadstead_proto::raft::{AddMemberRequest, ProgressRequest};
 use tokio::sync::watch;
 use tokio::time::error::Elapsed;
@@ -18,7 +19,7 @@ use tracing::{info, warn};
 
 use super::error::Leader;
 use super::node::{Member, Node};
-use super::{MemberId, RaftError, TypeConfig, request_for};
+use super::{MemberId, RaftError, TypeConfig, formats, request_for};
 use crate::raft::log::Endpoints;
 
 /// Long enough for a new member to catch up.
@@ -49,9 +50,15 @@ impl Node {
         if admitted != Some(endpoint.as_str()) || members.iter().any(taken) {
             return Err(RaftError::NotAdmitted { id, endpoint });
         }
+
+        let node = BasicNode::new(&endpoint);
+        let progress = formats::ask(&self.peers, id, &node).await;
+        if progress.is_some_and(|progress| progress.format < MIN_RUNNING_FORMAT) {
+            return Err(RaftError::UnsupportedServer { endpoint });
+        }
+
         let change = async {
             if !members.iter().any(|member| member.id == id) {
-                let node = BasicNode::new(&endpoint);
                 self.raft.add_learner(id, node, false).await?;
             }
             crash_point("learner-added");
@@ -233,6 +240,10 @@ impl Node {
         let endpoint = endpoint.map_err(|error: EndpointError| error.to_string())?;
         let mut client = self.client(&endpoint).map_err(|error| error.to_string())?;
         match timeout(SURVEY, client.progress(request_for(id, ProgressRequest {}))).await {
+            Ok(Ok(answer)) if answer.get_ref().format < MIN_RUNNING_FORMAT => {
+                let endpoint = endpoint.to_string();
+                Err(RaftError::UnsupportedServer { endpoint }.to_string())
+            }
             Ok(Ok(answer)) => Ok(answer.into_inner().applied_index),
             Ok(Err(status)) => Err(roadstead_client::with_causes(&status)),
             Err(_) => Err(format!("it does not answer within {} s", SURVEY.as_secs())),

@@ -1,6 +1,6 @@
 //! Raft's transport: one automatically reconnecting gRPC channel per member.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,9 +15,10 @@ use openraft::raft::{
 use openraft::{BasicNode, LogId, Vote};
 use parking_lot::Mutex;
 use roadstead_client::{Credentials, Endpoint, EndpointError, ReachError};
+use roadstead_core::format::MIN_RUNNING_FORMAT;
 use roadstead_core::msgpack;
-use roadstead_proto::raft::Payload;
 use roadstead_proto::raft::raft_client::RaftClient;
+use roadstead_proto::raft::{Payload, ProgressRequest, ProgressResponse};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::runtime::Handle;
@@ -36,7 +37,7 @@ pub(crate) const MAX_MESSAGE: usize = 64 << 20;
 const LARGE_APPEND: usize = 8 << 10;
 const LARGE_APPEND_DEADLINE: Duration = Duration::from_secs(30);
 
-/// Metadata key for the member that a call is meant for. Versions before 0.5.0 do not send it.
+/// Metadata key for the member that a call is meant for. Its absence from entries and votes identifies a server older than 0.5.0.
 const ADDRESSEE: &str = "roadstead-member";
 
 /// Returns a request that only this member accepts. Its address may belong to another server by now.
@@ -64,6 +65,8 @@ pub(crate) struct Peers {
     channels: Arc<Mutex<BTreeMap<Endpoint, Channel>>>,
     /// `None` on a control plane's first server until raft is running.
     credentials: Arc<Mutex<Option<Arc<Credentials>>>>,
+    /// The members whose latest response had a format that can run beside this version.
+    supported: Arc<Mutex<BTreeSet<MemberId>>>,
 }
 
 impl Peers {
@@ -72,6 +75,7 @@ impl Peers {
             thread,
             channels: Arc::default(),
             credentials: Arc::new(Mutex::new(credentials.map(Arc::new))),
+            supported: Arc::default(),
         }
     }
 
@@ -90,6 +94,41 @@ impl Peers {
         Ok(RaftClient::new(self.channel(endpoint)?)
             .max_decoding_message_size(MAX_MESSAGE)
             .max_encoding_message_size(MAX_MESSAGE))
+    }
+
+    /// Asks a member for its progress, and records whether its format is supported.
+    pub(super) async fn progress(
+        &self,
+        id: MemberId,
+        endpoint: &Endpoint,
+    ) -> Result<ProgressResponse, PeerError> {
+        let mut client = self.client(endpoint)?;
+        let response = client.progress(request_for(id, ProgressRequest {})).await?;
+        let progress = response.into_inner();
+
+        if progress.format >= MIN_RUNNING_FORMAT {
+            self.supported.lock().insert(id);
+        } else {
+            self.supported.lock().remove(&id);
+        }
+        Ok(progress)
+    }
+
+    /// Returns a client for entries and votes. A member that is too old counts as unreachable, because it would misread the entries.
+    pub(super) async fn consensus_client(
+        &self,
+        id: MemberId,
+        endpoint: &Endpoint,
+    ) -> Result<RaftClient, PeerError> {
+        let is_supported = self.supported.lock().contains(&id);
+        if !is_supported && Box::pin(self.progress(id, endpoint)).await?.format < MIN_RUNNING_FORMAT
+        {
+            let error = super::RaftError::UnsupportedServer {
+                endpoint: endpoint.to_string(),
+            };
+            return Err(Status::unavailable(error.to_string()).into());
+        }
+        Ok(self.client(endpoint)?)
     }
 }
 
@@ -183,9 +222,9 @@ pub(super) enum PeerError {
 type RpcResult<T, E> = Result<T, RPCError<MemberId, BasicNode, E>>;
 
 impl Peer {
-    fn client(&self) -> Result<RaftClient, PeerError> {
+    async fn client(&self) -> Result<RaftClient, PeerError> {
         let endpoint = self.endpoint.as_ref().map_err(Clone::clone)?;
-        Ok(self.peers.client(endpoint)?)
+        self.peers.consensus_client(self.target, endpoint).await
     }
 
     /// Sends a request with openraft's deadline. The response encodes the member's entire `Result`.
@@ -210,7 +249,8 @@ impl Peer {
                 },
             );
             request.set_timeout(option.hard_ttl());
-            let answer = call(self.client()?, request).await?.into_inner();
+            let client = self.client().await?;
+            let answer = call(client, request).await?.into_inner();
             Ok::<Result<T, E>, PeerError>(decode(&answer.body)?)
         };
         let answered = asked.await;
@@ -225,7 +265,8 @@ impl Peer {
         let large = match &mut self.large {
             Some(large) => large,
             None => {
-                let (mut client, body) = (self.client()?, encode(rpc)?);
+                let mut client = self.client().await?;
+                let body = encode(rpc)?;
                 let mut request = request_for(self.target, Payload { body });
                 request.set_timeout(LARGE_APPEND_DEADLINE);
                 let call = roadstead_client::spawn(async move { client.append(request).await });

@@ -70,6 +70,22 @@ pub(crate) fn read(directory: &Path) -> Result<OfflineState, RaftError> {
     Ok(stored)
 }
 
+/// Returns the endpoints in a data directory's newest membership, without replaying the log.
+pub(crate) fn members(directory: &Path) -> Result<BTreeMap<MemberId, String>, RaftError> {
+    let snapshot = snapshot::load(directory).map_err(|error| log_error(directory, error))?;
+    let meta = snapshot.map(|snapshot| snapshot.meta).unwrap_or_default();
+    let first = meta.last_log_id.map_or(0, |id| id.index + 1);
+    let entries = LogStore::open(directory).and_then(|log| log.entries(first..));
+    let entries = entries.map_err(|error| log_error(directory, error))?;
+
+    let newest = entries.iter().rev().find_map(|entry| match &entry.payload {
+        EntryPayload::Membership(membership) => Some(membership),
+        EntryPayload::Blank | EntryPayload::Normal(_) => None,
+    });
+    let nodes = newest.unwrap_or(meta.last_membership.membership()).nodes();
+    Ok(nodes.map(|(id, node)| (*id, node.addr.clone())).collect())
+}
+
 /// Replaces a data directory's state with `stored`, with one server as the only member. Writing the snapshot is the
 /// commit point, because raft discards a log that ends before it.
 pub(crate) fn replace(

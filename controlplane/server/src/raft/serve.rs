@@ -3,7 +3,7 @@
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, VoteRequest,
 };
-use roadstead_core::format::FORMAT;
+use roadstead_core::format::{FORMAT, MIN_RUNNING_VERSION};
 use roadstead_core::msgpack::DecodeError;
 use roadstead_core::state::encoding::decode_commands;
 use roadstead_proto::raft::{Payload, ProgressRequest, ProgressResponse};
@@ -11,6 +11,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tonic::{Request, Response, Status};
 
+use super::network::addressee;
 use super::{AUTHOR, MemberId, Node, TypeConfig, decode, encode};
 
 impl Node {
@@ -96,6 +97,13 @@ impl Node {
     }
 
     fn open<T: DeserializeOwned>(&self, request: Request<Payload>) -> Result<T, Status> {
+        if addressee(&request).is_none() {
+            // With this code, the caller backs off as if this server were down.
+            return Err(Status::unavailable(format!(
+                "server {} rejects servers older than {MIN_RUNNING_VERSION}; upgrade this server to {MIN_RUNNING_VERSION} first",
+                self.id()
+            )));
+        }
         self.startup.admit(&request)?;
         decode(&request.into_inner().body).map_err(|error| undecodable(&error))
     }

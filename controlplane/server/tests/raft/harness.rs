@@ -100,7 +100,7 @@ impl Server {
         EcsClient::new(self.channel().await)
     }
 
-    async fn channel(&self) -> Channel {
+    pub(crate) async fn channel(&self) -> Channel {
         let servers = ControlPlane::new(vec![self.endpoint()]);
         let until = Instant::now() + DEADLINE;
         loop {
