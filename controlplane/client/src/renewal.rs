@@ -18,8 +18,8 @@ use crate::{Backoff, ControlPlane, Credentials, CredentialsError, Endpoint, with
 const DEADLINE: Duration = Duration::from_secs(5);
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const MAX_PAUSE: Duration = Duration::from_secs(15);
-/// Polling interval while the servers do not support renewal yet.
-const UNTIL_UPGRADE: Duration = Duration::from_hours(1);
+/// The polling interval of a role that has no certificate or no remote server.
+const IDLE_INTERVAL: Duration = Duration::from_hours(1);
 
 /// Why a certificate was not renewed.
 #[derive(Debug, thiserror::Error)]
@@ -45,7 +45,7 @@ pub async fn once(
 ) -> Result<Duration, RenewalError> {
     let servers = control_plane.remote_endpoints();
     let Some(known) = control_plane.credentials().filter(|_| !servers.is_empty()) else {
-        return Ok(UNTIL_UPGRADE);
+        return Ok(IDLE_INTERVAL);
     };
     let key = rcgen::KeyPair::from_pem(&known.key)?;
     let proof = rcgen::CertificateParams::default().serialize_request(&key)?;
@@ -53,7 +53,7 @@ pub async fn once(
         certificate: known.certificate.clone(),
         certificate_signing_request: proof.der().to_vec(),
     };
-    let mut failure = Ok(UNTIL_UPGRADE);
+    let mut failure = Ok(IDLE_INTERVAL);
     for server in &servers {
         let asked = timeout(DEADLINE, Box::pin(ask(server, &known, request.clone()))).await;
         match asked.unwrap_or_else(|_| Err(Status::unavailable("the request timed out"))) {
@@ -70,7 +70,6 @@ pub async fn once(
                 }
                 return Ok(Duration::from_secs(answer.ask_again_seconds.max(1)));
             }
-            Err(status) if status.code() == Code::Unimplemented => {}
             Err(status) if status.code() == Code::PermissionDenied => {
                 return Err(RenewalError::Refused(status.message().to_owned()));
             }

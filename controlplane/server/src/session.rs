@@ -18,7 +18,20 @@ mod load_balancer_sharing;
 mod logs;
 mod streams;
 
+use roadstead_core::format::MIN_RUNNING_VERSION;
+use tonic::Status;
+use tracing::warn;
+
 pub(crate) use agent::{Agents, ContainerRequests};
 pub(crate) use load_balancer::LoadBalancers;
 pub(crate) use logs::LogRelay;
 pub(crate) use streams::{Half, StreamRelay};
+
+/// Logs and returns the error for an agent or load balancer that is too old. It keeps its containers or its table, and retries.
+fn reject_old_version(role: &str, id: &str) -> Status {
+    let message = format!(
+        "{role} {id} runs a version older than {MIN_RUNNING_VERSION}, which the servers do not support; upgrade it to {MIN_RUNNING_VERSION} first"
+    );
+    warn!(reason = message.as_str(), "session rejected");
+    Status::failed_precondition(message)
+}

@@ -141,9 +141,8 @@ async fn eventually<T>(mut look: impl AsyncFnMut() -> Option<T>) -> T {
     }
 }
 
-/// Returns the services that authorize the caller, even if the call then fails.
-async fn open_to(channel: &Channel) -> BTreeSet<&'static str> {
-    let register = Register {
+fn registration() -> Register {
+    Register {
         cluster: "default".to_owned(),
         container_instance_id: AGENT.to_owned(),
         agent_version: "1".to_owned(),
@@ -151,16 +150,26 @@ async fn open_to(channel: &Channel) -> BTreeSet<&'static str> {
         address: "127.0.0.1".to_owned(),
         cpu_units: 1024,
         memory_mib: 1024,
+        takes_fixed_names: true,
         ..Register::default()
-    };
-    let register = AgentMessage {
-        message: Some(Message::Register(register)),
-    };
-    let report = NodeReport {
+    }
+}
+
+fn first_report() -> NodeReport {
+    NodeReport {
         node_id: NODE.to_owned(),
         incarnation: "first".to_owned(),
+        takes_changes: true,
         ..NodeReport::default()
+    }
+}
+
+/// Returns the services that authorize the caller, even if the call then fails.
+async fn open_to(channel: &Channel) -> BTreeSet<&'static str> {
+    let register = AgentMessage {
+        message: Some(Message::Register(registration())),
     };
+    let report = first_report();
     let (ecs, elb) = (
         EcsClient::new(channel.clone()),
         ElbClient::new(channel.clone()),
@@ -388,4 +397,44 @@ async fn an_agent_that_is_known_cannot_be_joined_as_by_another_host() {
     let token = server.token("agent", 600).await;
     let said = eventually(async || server.join(&token, applicant()).await.err()).await;
     assert!(said.contains("has joined already"), "{said}");
+}
+
+#[tokio::test]
+async fn an_agent_or_load_balancer_from_before_0_5_0_is_told_to_upgrade() {
+    let server = Server::start().await;
+    let channel = server.local.connect().await.unwrap();
+    let open_sessions = async |is_current| {
+        let register = Register {
+            takes_fixed_names: is_current,
+            ..registration()
+        };
+        let register = AgentMessage {
+            message: Some(Message::Register(register)),
+        };
+        let report = NodeReport {
+            takes_changes: is_current,
+            ..first_report()
+        };
+        let mut agents = AgentSessionClient::new(channel.clone());
+        let mut nodes = LoadBalancerSessionClient::new(channel.clone());
+        let agent = agents.session(tokio_stream::iter([register])).await.err();
+        let node = nodes.session(tokio_stream::iter([report])).await.err();
+        [agent, node]
+    };
+
+    // Sessions open once the leader has started its term.
+    eventually(async || {
+        let errors = open_sessions(true).await;
+        errors.iter().all(Option::is_none).then_some(())
+    })
+    .await;
+
+    for error in open_sessions(false).await {
+        let error = error.expect("the session is rejected");
+        assert_eq!(error.code(), Code::FailedPrecondition);
+        assert!(
+            error.message().contains("upgrade it to 0.5.0 first"),
+            "{error}"
+        );
+    }
 }

@@ -11,7 +11,6 @@ use crate::state::task_definition::NetworkMode;
 
 /// Enough to spread the load of stale clients.
 const MAX_TARGETS: usize = 32;
-const CAPABILITY: &str = "roadstead.capability.address-forwarding";
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct Forward {
@@ -96,7 +95,4 @@ pub fn cover_all_clients(state: &ClusterState) -> bool {
         .services_with_tasks()
         .filter_map(|service| state.task_definitions.get(&service.spec.task_definition));
     definitions.all(|definition| definition.content.network_mode != NetworkMode::Host)
-        && state
-            .members()
-            .all(|host| host.instance.attribute(CAPABILITY).is_some())
 }

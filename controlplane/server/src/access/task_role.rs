@@ -1,7 +1,7 @@
 //! The identity of a task: the IAM role that it may assume, and the secret URLs at which its containers reach the metadata endpoint.
 
 use ring::hmac;
-use roadstead_core::id::{ContainerInstanceId, RoleName, TaskId};
+use roadstead_core::id::{RoleName, TaskId};
 use roadstead_core::policy::{Context, Decision, Policy, RequestPrincipal};
 use roadstead_core::state::role::Role;
 use roadstead_core::state::service::LaunchType;
@@ -21,9 +21,6 @@ const TASKS: &str = "ecs-tasks.amazonaws.com";
 /// Some SDKs read only the first name, and others only the second.
 const REGION_VARIABLES: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
 
-/// The attribute of agents that serve the task metadata endpoint.
-const CAPABILITY: &str = "roadstead.capability.task-endpoint";
-
 /// Builds the environment variables that point an instance's containers to their metadata and credentials.
 pub(crate) struct Variables<'a> {
     state: &'a ClusterState,
@@ -31,10 +28,8 @@ pub(crate) struct Variables<'a> {
 }
 
 impl<'a> Variables<'a> {
-    /// Returns `None` if the instance's agent does not serve the metadata endpoint.
-    pub(crate) fn on(state: &'a ClusterState, instance: &ContainerInstanceId) -> Option<Self> {
-        let instance = state.container_instances.get(instance)?;
-        instance.attribute(CAPABILITY)?;
+    /// Returns `None` until the control plane has the key that signs the endpoints.
+    pub(crate) fn new(state: &'a ClusterState) -> Option<Self> {
         let key = key(state)?;
         Some(Self { state, key })
     }

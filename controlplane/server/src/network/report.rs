@@ -15,7 +15,7 @@ use roadstead_proto::agent::{self, Cidr, NetworkReport};
 use roadstead_proto::lb::NodeReport;
 
 const MAX_NETWORKS: usize = 256;
-/// Agents up to version 0.3.0 probe every host in two ways, and the largest range has 16,384 hosts.
+/// Enough to probe each of the 16,384 hosts of the largest range in two ways.
 const MAX_PROBES: usize = 2 << 14;
 const MAX_ADDRESSES: usize = 16;
 const MAX_TEXT_LENGTH: usize = 512;

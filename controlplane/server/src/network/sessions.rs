@@ -10,7 +10,7 @@ use roadstead_core::network::links::Report;
 use roadstead_core::network::names::TTL;
 use roadstead_core::state::network::Subnet;
 use roadstead_core::{ClusterState, Timestamp};
-use roadstead_proto::agent::{NetworkReport, NetworkView, Register};
+use roadstead_proto::agent::{NetworkReport, NetworkView};
 use tokio::sync::watch;
 
 use super::report;
@@ -27,24 +27,13 @@ pub(crate) struct IssuedView {
 }
 
 /// What an agent can take from the previous view of its session.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct SentView {
-    keeps_peers: bool,
-    takes_fixed_names: bool,
     peer_digest: Option<u64>,
     names: Option<(u64, Subnet)>,
 }
 
 impl SentView {
-    pub(crate) fn new(register: &Register) -> Self {
-        Self {
-            keeps_peers: register.known_tasks.is_some(),
-            takes_fixed_names: register.takes_fixed_names,
-            peer_digest: None,
-            names: None,
-        }
-    }
-
     pub(crate) fn exists(&self) -> bool {
         self.peer_digest.is_some()
     }
@@ -58,7 +47,7 @@ impl IssuedView {
     ) -> NetworkView {
         let (mut view, state) = (self.view, &self.state);
         let known_peers = sent.peer_digest.replace(self.peer_digest);
-        view.keeps_peers = sent.keeps_peers && known_peers == Some(self.peer_digest);
+        view.keeps_peers = known_peers == Some(self.peer_digest);
         if !view.keeps_peers {
             view.peers = super::view::peers(state, host);
         }
@@ -67,9 +56,7 @@ impl IssuedView {
             return view;
         };
         let names = (self.names_version, member.subnet);
-        if !sent.takes_fixed_names {
-            view.add_names(super::names::fixed(state, &member));
-        } else if sent.names.replace(names) == Some(names) {
+        if sent.names.replace(names) == Some(names) {
             view.keeps_fixed_names = true;
         } else {
             view.fixed_names = super::names::fixed(state, &member);

@@ -88,7 +88,7 @@ impl<'a> Views<'a> {
             tasks,
             security_groups,
             vpcs: self.groups.vpcs(),
-            host_ports: self.groups.host_ports(state, host),
+            host_ports: Some(self.groups.host_ports(state, host)),
             names: Some(names),
             fenced: fenced(state),
             virtual_addresses,

@@ -28,7 +28,7 @@ use tonic::{Request, Response, Status, Streaming};
 use tracing::{info, warn};
 
 use super::agent_volumes::{self, VolumeKeys};
-use super::{Half, LogRelay, StreamRelay, agent_convert};
+use super::{Half, LogRelay, StreamRelay, agent_convert, reject_old_version};
 use crate::access::aws_roles::AwsRoles;
 use crate::access::caller;
 use crate::container_logs::ContainerLogs;
@@ -159,15 +159,8 @@ impl<L: Log> Agents<L> {
             register.network.take(),
             std::mem::take(&mut register.volume_copies),
         );
-        let withholds_features = self.log.has_member_before_format(12) && {
-            let has_snapshots = register
-                .attributes
-                .remove(roadstead_core::state::volume::CAPABILITY)
-                .is_some();
-            !std::mem::take(&mut register.gpu_ids).is_empty() || has_snapshots
-        };
-        let sent_view = crate::network::SentView::new(&register);
-        let known = register.known_tasks.take();
+        let is_supported = register.takes_fixed_names;
+        let known = register.known_tasks.take().unwrap_or_default();
         let reserve = register.memory_reserve_mib;
         let mut instance = agent_convert::registration(register)?;
         let memory = &mut instance.registered.memory_mib;
@@ -177,6 +170,9 @@ impl<L: Log> Agents<L> {
             .memory_after_reserve(&instance.id, *memory, reserve);
         let id = instance.id.clone();
         admit(&instance)?;
+        if !is_supported {
+            return Err(reject_old_version("the agent on host", &instance.host_name));
+        }
         Box::pin(self.reject_clone(&instance)).await?;
         let (instructions, outgoing) = mpsc::channel(QUEUE);
         // Mark the agent present before registering it, or it could be considered disconnected in between.
@@ -195,10 +191,9 @@ impl<L: Log> Agents<L> {
             instructions: instructions.clone(),
             changed,
             sent: None,
-            known: known.map(|known| known.task_ids.iter().map(TaskId::new).collect()),
+            known: known.task_ids.iter().map(TaskId::new).collect(),
             views: leader_term.network.join(&id),
-            sent_view,
-            withholds_features,
+            sent_view: network::SentView::default(),
         };
         leader_term.network.note_report(&id, report.as_ref());
         let stop = self.stop.clone();
@@ -248,7 +243,7 @@ impl<L: Log> Agents<L> {
                 id: agent.id.clone(),
                 condition: InstanceCondition::Cloned(clone),
             };
-            // The agent is rejected even if an older server cannot record it.
+            // The agent is rejected even if the write fails.
             drop(self.log.write(command).await);
         }
         Err(Status::already_exists(format!(

@@ -82,19 +82,19 @@ pub(super) fn desired_tasks(
     state: &ClusterState,
     id: &ContainerInstanceId,
     servers: Vec<String>,
-    known: Option<&HashSet<TaskId>>,
+    known: &HashSet<TaskId>,
 ) -> agent::DesiredTasks {
     let revision = state
         .container_instances
         .get(id)
         .map_or(0, |instance| instance.desired_version);
-    let variables = Variables::on(state, id);
+    let variables = Variables::new(state);
     let (mut tasks, mut running_task_ids) = (Vec::new(), Vec::new());
     for task in state.live_tasks_on(id) {
         let Some(definition) = state.task_definitions.get(&task.task_definition) else {
             continue;
         };
-        if is_settled(task, definition) && known.is_some_and(|known| known.contains(&task.id)) {
+        if is_settled(task, definition) && known.contains(&task.id) {
             running_task_ids.push(task.id.to_string());
         } else {
             let mut desired = desired_task(state, task, definition, variables.as_ref());

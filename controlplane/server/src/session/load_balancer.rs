@@ -82,6 +82,9 @@ impl<L: Log> LoadBalancers<L> {
         };
         let id = convert::node_id(&first)?;
         itself(id.as_str())?;
+        if !first.takes_changes {
+            return Err(super::reject_old_version("load balancer node", id.as_str()));
+        }
         let (tables, outgoing) = mpsc::channel(QUEUE);
         info!(node = %id, "load balancer connected");
         let present = leader_term.presence.node_joined(&id);
@@ -145,7 +148,6 @@ impl<L: Log> Session<L> {
         S: Stream<Item = Result<NodeReport, Status>> + Unpin,
     {
         let (mut newest, mut servers) = (self.log.watch(), self.log.servers());
-        let (shares_ports, takes_changes) = (first.shares_ports, first.takes_changes);
         let mut sent_table = None::<SentTable>;
         self.receive(first).await?;
         loop {
@@ -162,9 +164,8 @@ impl<L: Log> Session<L> {
                 let table = if let Some(changes) = changes {
                     changes
                 } else {
-                    let table =
-                        Box::pin(self.whole_table(&state, named.to_vec(), shares_ports)).await?;
-                    sent_table = takes_changes.then(|| SentTable::new(&table, &state));
+                    let table = Box::pin(self.whole_table(&state, named.to_vec())).await?;
+                    sent_table = Some(SentTable::new(&table, &state));
                     table
                 };
                 let sent = self.tables.send(table).await;
@@ -187,7 +188,6 @@ impl<L: Log> Session<L> {
         &mut self,
         state: &Arc<ClusterState>,
         servers: Vec<String>,
-        shares_ports: bool,
     ) -> Result<Table, Status> {
         let own = Arc::clone(state);
         let mut table = aside_if_large(state, move || {
@@ -195,9 +195,6 @@ impl<L: Log> Session<L> {
             convert::add_documents(&mut table, &own)?;
             rollouts::add(&mut table, &own);
             sharing::add(&mut table, &own);
-            if !shares_ports {
-                sharing::remove_for_older_node(&mut table);
-            }
             Ok(table)
         })
         .await
@@ -212,7 +209,6 @@ impl<L: Log> Session<L> {
         let (own, node) = (Arc::clone(state), self.id.clone());
         let finish = move || {
             filters::add_web_acls(&mut table, &own);
-            filters::add_fallback_rules(&mut table);
             network::table::adapt(&mut table, &own, &node);
             table
         };

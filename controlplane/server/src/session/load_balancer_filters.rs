@@ -192,35 +192,6 @@ async fn open(
     })
 }
 
-/// Makes a node of version 0.2.0 fail closed. This applies to every table, because a rolled-back node starts from the one on its disk.
-pub(super) fn add_fallback_rules(table: &mut lb::Table) {
-    for listener in &mut table.listeners {
-        // A login affects all rules, because each must remove forged identity headers.
-        let affects_all =
-            listener.web_acl.is_some() || listener.rules.iter().any(|rule| rule.login.is_some());
-        let is_extended = |rule: &lb::Rule| {
-            affects_all
-                || rule.host_rewrite.is_some()
-                || rule.url_rewrite.is_some()
-                || !rule.regex_conditions.is_empty()
-        };
-        if listener.rules.iter().any(is_extended) {
-            let fallback = listener.rules.iter().map(|rule| {
-                if is_extended(rule) {
-                    unavailable(
-                        rule,
-                        "This rule needs a newer version of the load balancer.\n",
-                    )
-                } else {
-                    rule.clone()
-                }
-            });
-            let fallback = fallback.collect();
-            listener.extended_rules = std::mem::replace(&mut listener.rules, fallback);
-        }
-    }
-}
-
 fn unavailable(rule: &lb::Rule, reason: &str) -> lb::Rule {
     lb::Rule {
         fixed_response: Some(lb::FixedResponse {
@@ -233,47 +204,5 @@ fn unavailable(rule: &lb::Rule, reason: &str) -> lb::Rule {
         redirect: None,
         login: None,
         ..rule.clone()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_older_node_answers_503_where_it_would_skip_a_restriction() {
-        let rules = vec![
-            lb::Rule {
-                url_rewrite: Some(lb::Rewrite::default()),
-                ..lb::Rule::default()
-            },
-            lb::Rule::default(),
-        ];
-        let listener = |web_acl| lb::Listener {
-            rules: rules.clone(),
-            web_acl,
-            ..lb::Listener::default()
-        };
-        let mut table = lb::Table {
-            listeners: vec![listener(None), listener(Some(lb::WebAcl::default()))],
-            ..lb::Table::default()
-        };
-        add_fallback_rules(&mut table);
-        let fallback = table.listeners.iter().flat_map(|listener| &listener.rules);
-        let statuses = fallback.map(|rule| {
-            rule.fixed_response
-                .as_ref()
-                .map(|response| response.status_code)
-        });
-        assert_eq!(
-            Vec::from_iter(statuses),
-            [Some(503), None, Some(503), Some(503)]
-        );
-        assert!(
-            table
-                .listeners
-                .iter()
-                .all(|listener| listener.extended_rules == rules)
-        );
     }
 }

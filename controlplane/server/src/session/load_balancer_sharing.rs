@@ -51,19 +51,3 @@ pub(super) fn add(table: &mut lb::Table, state: &ClusterState) {
         entry.certificate_names = claims.certificates.into_keys().collect();
     }
 }
-
-/// Leaves only the listeners that a node of version 0.2.0 serves correctly. It rejects a table in which two have one port, or
-/// which has a protocol or DNS record that it does not know.
-pub(super) fn remove_for_older_node(table: &mut lb::Table) {
-    let mut ports = std::collections::BTreeSet::new();
-    table.listeners.retain(|listener| {
-        listener.addresses.is_empty()
-            && !matches!(listener.protocol.as_str(), "TLS" | "UDP")
-            && ports.insert(listener.port)
-    });
-    for zone in &mut table.zones {
-        zone.records.retain(|record| {
-            ["A", "AAAA", "CNAME", "TXT"].contains(&record.r#type()) && record.value().len() <= 255
-        });
-    }
-}

@@ -12,8 +12,6 @@ use crate::state::ClusterState;
 use crate::state::task::Task;
 use crate::state::task_definition::ContainerDefinition;
 
-/// Agents with this attribute can find an image by digest even if it is in no registry.
-const BY_DIGEST: &str = "roadstead.capability.image-by-digest";
 pub(crate) const ARCHITECTURE: &str = "ecs.cpu-architecture";
 
 /// The digest that a container's tag resolved to on one architecture.
@@ -69,7 +67,6 @@ impl ClusterState {
     pub fn image_for(&self, task: &Task, container: &ContainerDefinition) -> String {
         let resolved = || {
             let instance = self.container_instances.get(&task.container_instance)?;
-            instance.attribute(BY_DIGEST)?;
             let of = task.service.as_ref()?;
             let service = self.service_of(task)?;
             let deployment = service

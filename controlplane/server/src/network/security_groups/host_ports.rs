@@ -16,17 +16,11 @@ use roadstead_proto::agent::{HostPortAccess, SecurityGroupRule};
 use super::{SecurityGroups, transports};
 
 impl SecurityGroups {
-    /// Returns `None` while a load balancer of version 0.1.0 is connected, because it reports neither its addresses nor its
-    /// network namespace.
     pub(in crate::network) fn host_ports(
         &self,
         state: &ClusterState,
         host: &Member,
-    ) -> Option<HostPortAccess> {
-        let mut nodes = state.load_balancer_nodes.values();
-        if nodes.any(|node| node.network_namespace.is_empty()) {
-            return None;
-        }
+    ) -> HostPortAccess {
         let tasks = state.live_tasks_on(&host.instance.id);
         let open: BTreeSet<_> = tasks.flat_map(|task| open_ports(state, task)).collect();
         let ports = |protocol| {
@@ -36,7 +30,7 @@ impl SecurityGroups {
         let admits_range =
             |rule: &&SecurityGroupRule| !rule.egress && matches!(rule.peer, Some(Peer::Range(_)));
         let rules = self.rules.get(&self.default).into_iter().flatten();
-        Some(HostPortAccess {
+        HostPortAccess {
             clients: self
                 .hosts
                 .union(&self.load_balancers)
@@ -45,7 +39,7 @@ impl SecurityGroups {
             rules: rules.filter(admits_range).cloned().collect(),
             open_tcp_ports: ports(Protocol::Tcp),
             open_udp_ports: ports(Protocol::Udp),
-        })
+        }
     }
 }
 

@@ -35,12 +35,10 @@ pub(super) struct Session<L> {
     pub(super) changed: Arc<Notify>,
     /// The version of the desired set that was sent last, with the servers and the registry's settings.
     pub(super) sent: Option<(u64, Endpoints, Arc<RegistrySettings>)>,
-    /// The tasks of the agent's last set. `None` if the agent needs every definition in every set.
-    pub(super) known: Option<HashSet<TaskId>>,
+    /// The tasks of the agent's last set.
+    pub(super) known: HashSet<TaskId>,
     pub(super) views: ViewReceiver,
     pub(super) sent_view: network::SentView,
-    /// Whether the host was registered without its GPUs and volume snapshots, which an older server does not know.
-    pub(super) withholds_features: bool,
 }
 
 impl<L: Log> Session<L> {
@@ -95,14 +93,12 @@ impl<L: Log> Session<L> {
             return Ok(self.sent == current);
         }
         let mut desired =
-            agent_convert::desired_tasks(&state, &self.id, named.to_vec(), self.known.as_ref());
-        if let Some(known) = &mut self.known {
-            let defined = desired.tasks.iter().map(|task| &task.task_id);
-            *known = defined
-                .chain(&desired.running_task_ids)
-                .map(TaskId::new)
-                .collect();
-        }
+            agent_convert::desired_tasks(&state, &self.id, named.to_vec(), &self.known);
+        let defined = desired.tasks.iter().map(|task| &task.task_id);
+        self.known = defined
+            .chain(&desired.running_task_ids)
+            .map(TaskId::new)
+            .collect();
         let complete = match &self.secrets {
             Some(sources) => agent_secrets::add(&mut desired, &state, sources).await,
             None => true,
@@ -147,11 +143,6 @@ impl<L: Log> Session<L> {
                 Box::pin(self.report_volume_jobs(reports.jobs)).await
             }
             Some(Message::Heartbeat(heartbeat)) => {
-                if self.withholds_features && !self.log.has_member_before_format(12) {
-                    return Err(Status::aborted(
-                        "all servers are upgraded, so the agent must register again",
-                    ));
-                }
                 if heartbeat.leaving {
                     self.leader_term.presence.agent_leaves(&self.id);
                 }
@@ -203,8 +194,7 @@ impl<L: Log> Session<L> {
                 [
                     (known.disk_pressure != disk_pressure)
                         .then_some(InstanceCondition::DiskPressure(disk_pressure)),
-                    (known.load != load && !self.log.has_member_before_format(14))
-                        .then_some(InstanceCondition::Load(load)),
+                    (known.load != load).then_some(InstanceCondition::Load(load)),
                 ]
             });
         for condition in changes.unwrap_or_default().into_iter().flatten() {
@@ -212,7 +202,7 @@ impl<L: Log> Session<L> {
                 id: self.id.clone(),
                 condition,
             };
-            // The next heartbeat retries. The write fails for as long as an older server is a member.
+            // The next heartbeat retries.
             drop(self.write(command).await);
         }
     }
@@ -238,7 +228,7 @@ impl<L: Log> Session<L> {
         let command =
             architecture::correction(&self.log.newest(), change, unsupported, clock::now());
         if let Some(command) = command {
-            // If the write is rejected, as it is while an older server is a member, the task fails with the agent's reason.
+            // If the write is rejected, the task fails with the agent's reason.
             drop(self.write(command).await);
         }
     }
@@ -294,11 +284,6 @@ impl<L: Log> Session<L> {
                 Box::pin(self.correct_architecture(&change, &unsupported)).await;
             }
             changes.push(change);
-        }
-        if self.log.has_member_before_format(14) {
-            changes
-                .iter_mut()
-                .for_each(TaskStateChange::drop_format_14_fields);
         }
         let state = self.log.newest();
         // The agent may still report tasks that stopped long ago, or that have moved to another host.
