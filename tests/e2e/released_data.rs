@@ -40,3 +40,9 @@ fn opens_the_data_of_release_0_3_0() -> anyhow::Result<()> {
 fn opens_the_data_of_release_0_4_0() -> anyhow::Result<()> {
     check("0.4.0")
 }
+
+#[test]
+#[ignore = "needs root: `make test`"]
+fn opens_the_data_of_release_0_5_0() -> anyhow::Result<()> {
+    check("0.5.0")
+}

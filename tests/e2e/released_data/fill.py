@@ -241,7 +241,7 @@ def fill_tasks(host: Installation, role: str) -> None:
     host.aws("secretsmanager", "create_secret", Name="shop/binary", SecretBinary=bytes([0, 1, 254, 255]), Tags=TAGS)
     host.ctl("parameter set /shop/greeting --file - --type SecureString", "hello")
     (host.directory / "job.env").write_text("COLOUR=green\n")
-    host.ctl(f"environment-file put {ENVIRONMENT_FILE} job.env")
+    host.ctl(f"environment-file set {ENVIRONMENT_FILE} job.env")
     host.aws("logs", "create_log_group", logGroupName="/shop/writer", tags={"team": "shop"})
     host.aws("logs", "put_retention_policy", logGroupName="/shop/writer", retentionInDays=3653)
     container = {

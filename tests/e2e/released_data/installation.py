@@ -72,10 +72,9 @@ class Installation:
     # Creating a client takes longer than most queries, so all installations share them.
     clients: ClassVar[dict[tuple[str, str], Any]] = {}
 
-    def __init__(self, binary: Path, directory: Path, *, is_0_1_0: bool = False) -> None:
+    def __init__(self, binary: Path, directory: Path) -> None:
         self.binary = binary
         self.directory = directory
-        self.is_0_1_0 = is_0_1_0
         self.environment = {
             "PATH": os.environ["PATH"],
             "HOME": str(directory),
@@ -198,15 +197,11 @@ class Installation:
     def server(self, flags: str = "") -> contextlib.AbstractContextManager[None]:
         """Runs the server. The long timeouts keep it from replacing the tasks of an absent agent, and from forgetting stopped tasks."""
         flags += f" --data-dir {self.directory}/server --listen unix:{self.directory}/server.sock"
-        flags += f" --retention {CENTURY} --agent-timeout 10m --load-balancer-timeout 10m"
-        if not self.is_0_1_0:
-            flags += f" --aws-bind {AWS_ADDRESS}"
+        flags += f" --retention {CENTURY} --agent-timeout 10m --load-balancer-timeout 10m --aws-bind {AWS_ADDRESS}"
         return self.role("controlplane", flags, lambda: self.ctl("--output json cluster list"))
 
     def load_balancer(self, is_ready: Callable[[], object]) -> contextlib.AbstractContextManager[None]:
-        flags = f"--data-dir {self.directory}/lb --workers 1"
-        if not self.is_0_1_0:
-            flags += f" --dns 127.0.0.1:{DNS_PORT}"
+        flags = f"--data-dir {self.directory}/lb --workers 1 --dns 127.0.0.1:{DNS_PORT}"
         return self.role("lb", flags, is_ready)
 
     @contextlib.contextmanager
@@ -220,7 +215,7 @@ class Installation:
                 yield
             before_removal()
         finally:
-            self.ctl(f"agent remove {place}" + ("" if self.is_0_1_0 else " --with-volumes"))
+            self.ctl(f"agent delete {place} --with-volumes")
 
 
 def fetch(scheme: str, port: str, host: str, path: str) -> dict[str, object]:

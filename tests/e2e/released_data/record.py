@@ -10,18 +10,13 @@ from typing import Any
 
 import check
 import fill
-import fill_0_3_0
-import fill_0_4_0
+import fill_0_5_0
 import queries
 from installation import Installation, QueryError, eventually, unpack
 
-# How to fill and how to query each release. A new release extends the functions of the one before.
-RELEASES = {
-    "0.1.0": (fill.fill_0_1_0, queries.of_0_1_0),
-    "0.2.0": (fill.fill_0_2_0, queries.of_0_2_0),
-    "0.3.0": (fill_0_3_0.everything, queries.of_0_3_0),
-    "0.4.0": (fill_0_4_0.everything, queries.of_0_3_0),
-}
+# The newest release. The next one gets a module whose `everything` extends this one's.
+VERSION = "0.5.0"
+FILL = fill_0_5_0.everything
 
 # Fields that depend on the clock, the machine or the binary, by the start of their query. They are not recorded.
 VOLATILE = {
@@ -62,9 +57,8 @@ def store_rotated_copy(host: Installation) -> None:
         copy.ctl("authority rotate-sealing-key")
 
 
-def store(host: Installation, version: str, archive: Path) -> dict[str, list[str]]:
+def store(host: Installation, archive: Path) -> dict[str, list[str]]:
     """Writes the archive, and returns the queries for each role."""
-    fill_release, list_queries = RELEASES[version]
     saved = host.directory / "saved"
     saved.mkdir()
 
@@ -75,18 +69,17 @@ def store(host: Installation, version: str, archive: Path) -> dict[str, list[str
         subprocess.run(["bash", "-o", "pipefail", "-c", command], cwd=host.directory, check=True)
 
     fill.start_provider(host)
-    host.ctl(f"controlplane init --address 127.0.0.1 --data-dir {host.directory}/server")
+    host.ctl(f"server init --address 127.0.0.1 --data-dir {host.directory}/server")
     with host.server():
         host.ctl("cluster create default")
         with host.agent(lambda: host.json("instance list").get("containerInstanceArns"), save_agent), host.load_balancer(lambda: True):
-            by_role = fill_release(host)
-            by_role["server"] += list_queries(host)
+            by_role = FILL(host)
+            by_role["server"] += queries.of_0_3_0(host)
     # A server of this size has not taken a snapshot yet.
     with host.server("--snapshot-after 10"):
         eventually("a snapshot", (host.directory / "server/snapshot").exists)
-    if version not in ("0.1.0", "0.2.0", "0.3.0"):
-        store_rotated_copy(host)
-    names = [name for name in ("server", "rotated/server", "lb", "access-key.json") if (host.directory / name).exists()]
+    store_rotated_copy(host)
+    names = ["server", "rotated/server", "lb", "access-key.json"]
     command = ["tar", "--create", "--use-compress-program=gzip -9n", "--sort=name", "--numeric-owner", "--exclude=ctl.pid", "--file", archive]
     subprocess.run([*command, *names, "--directory", saved, "agent"], cwd=host.directory, check=True)
     return by_role
@@ -101,18 +94,18 @@ def describe(host: Installation, by_role: dict[str, list[str]]) -> dict[str, che
 
 
 def main() -> None:
-    binary, version = Path(sys.argv[1]).resolve(), sys.argv[2]
-    if version not in RELEASES:
-        sys.exit(f"add {version} to RELEASES in {__file__}")
-    fixture = Path(__file__).resolve().parent / version
+    binary = Path(sys.argv[1]).resolve()
+    fixture = Path(__file__).resolve().parent / VERSION
+    if (fixture / "expected.json").exists():
+        sys.exit(f"{VERSION} is recorded already, and a fixture never changes: set VERSION and FILL in {__file__}")
     fixture.mkdir(exist_ok=True)
     # The path appears in the data. record.sh has mounted a private /run.
     directory = Path("/run/released")
     directory.mkdir()
-    by_role = store(Installation(binary, directory, is_0_1_0=version == "0.1.0"), version, fixture / "data.tar.gz")
+    by_role = store(Installation(binary, directory), fixture / "data.tar.gz")
     with tempfile.TemporaryDirectory() as reopened:
         unpack(fixture / "data.tar.gz", Path(reopened))
-        expected = describe(Installation(binary, Path(reopened), is_0_1_0=version == "0.1.0"), by_role)
+        expected = describe(Installation(binary, Path(reopened)), by_role)
     (fixture / "expected.json").write_text(json.dumps(expected, indent=1) + "\n")
 
 

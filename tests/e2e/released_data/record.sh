@@ -1,12 +1,13 @@
 #!/bin/bash
-# Records the fixture of a release in VERSION/, beside this script. Run it once per release, as root, with the released binary:
+# Records the fixture of the release that record.py names, in a folder beside this script.
+# Run it once per release, as root, with the released binary:
 #
-#   record.sh CTL VERSION
+#   record.sh CTL
 #
-# It needs containerd, runc, nft, openssl, a static busybox and boto3. The roles run in namespaces of their own, with no route out.
+# It needs `tests/setup.sh run test`. The roles run in namespaces of their own, with no route out.
 set -euo pipefail
-if [ $# -ne 2 ]; then
-    echo "usage: $0 CTL VERSION" >&2
+if [ $# -ne 1 ]; then
+    echo "usage: $0 CTL" >&2
     exit 2
 fi
 if [ -z "${RECORD_IS_ISOLATED-}" ]; then
@@ -20,5 +21,6 @@ hostname released
 echo "nameserver 127.0.0.1" >/run/resolv.conf
 mount --bind /run/resolv.conf /etc/resolv.conf
 
-# Record with the oldest boto3 that the tests support (1.26). A newer one parses fields that the check would miss with an older one.
-exec python3 -B "$(dirname "$0")/record.py" "$@"
+# Record with the boto3 that tests/setup.sh pins, because another version parses other fields than the check does.
+here=$(dirname "$0")
+exec "$here/../../../target/python/bin/python" -B "$here/record.py" "$@"
