@@ -101,7 +101,7 @@ read_arguments() {
             --first) first=yes ;;
             --remove) remove=yes ;;
             --with-volumes) with_volumes=--with-volumes ;;
-            --binary | --address | --join | --servers | --cluster | --token | --timeout)
+            --binary | --address | --join | --servers | --cluster | --token | --timeout | --patience)
                 [ $# -gt 0 ] || wrong "$option needs a value"
                 take "$option" "$1"
                 shift
@@ -122,7 +122,7 @@ take() {
             [[ $2 =~ ^[A-Za-z0-9_-]{1,255}$ ]] || wrong "--cluster: the name must be 1 to 255 letters, digits, hyphens or underscores"
             cluster=$2
             ;;
-        --timeout)
+        --timeout | --patience) # `ctl host add` of 0.5.0 passes --patience
             [[ $2 =~ ^[1-9][0-9]*$ ]] || wrong "$1: expected a positive number of seconds, got $2"
             timeout_seconds=$2
             ;;

@@ -236,9 +236,22 @@ pub(crate) fn parse(line: &[OsString]) -> Cli {
         eprintln!("{}", groups::daily(&tree()));
         std::process::exit(2);
     }
-    let matches = tree().try_get_matches_from(line);
+    let matches = tree().try_get_matches_from(respell_provisioning(line));
     let read = matches.and_then(|matches| Cli::from_arg_matches(&matches));
     read.unwrap_or_else(|error| mistake::end(error, line))
+}
+
+/// Translates the commands of 0.5.0's `roadstead-provision`, which stays on a host when only its binary is replaced.
+fn respell_provisioning(line: &[OsString]) -> Vec<OsString> {
+    let word = |index: usize| line.get(index).and_then(|word| word.to_str());
+    let mut respelled = line.to_vec();
+    match (word(1), word(2)) {
+        (Some("controlplane"), Some("init" | "join")) => respelled[1] = "server".into(),
+        (Some("lb"), Some("join")) => respelled[1] = "load-balancer".into(),
+        (Some("agent"), Some("remove")) => respelled[2] = "delete".into(),
+        _ => {}
+    }
+    respelled
 }
 
 /// Returns every command, including the hidden ones.
@@ -319,6 +332,20 @@ mod tests {
     #[test]
     fn the_command_line_is_well_formed() {
         tree().debug_assert();
+    }
+
+    #[test]
+    fn the_last_releases_provisioning_script_still_works() {
+        for line in [
+            "ctl controlplane init --address 10.0.0.1 --data-dir d",
+            "ctl controlplane join --data-dir d --address 10.0.0.1 --server https://s:7443",
+            "ctl lb join --data-dir d --server https://s:7443",
+            "ctl agent remove --data-dir d --with-volumes",
+        ] {
+            let words = Vec::from_iter(line.split(' ').map(OsString::from));
+            let parsed = tree().try_get_matches_from(respell_provisioning(&words));
+            assert!(parsed.is_ok(), "{line}");
+        }
     }
 
     /// `ctl upgrade` does not replace the installed units, so their command lines must work in the next release.

@@ -31,7 +31,7 @@ use roadstead_base::checksum::digest_of;
 use roadstead_base::error::Error;
 use roadstead_base::{config, runtime, stop};
 use roadstead_client::durable;
-use roadstead_server::FORMAT;
+use roadstead_core::format::{FORMAT, MIN_RUNNING_FORMAT, MIN_RUNNING_VERSION};
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
@@ -121,7 +121,22 @@ impl Programs {
         if programs.running.is_none() && programs.choice_file().exists() {
             programs.exec_selected(&own)?;
         }
+        if programs.trial().is_some() {
+            programs.check_predecessor()?;
+        }
         Ok(programs)
+    }
+
+    /// Fails a trial that skips a release, so that the role rolls back before it has changed any data. An older `ctl upgrade` does not
+    /// check this, and the upgraded server would then reject all other roles.
+    fn check_predecessor(&self) -> anyhow::Result<()> {
+        let kept = self.choice()?.kept;
+        let previous = kept.map_or_else(installed, |digest| self.path(&digest));
+        ensure!(
+            !format_of(&previous).is_ok_and(|format| format < MIN_RUNNING_FORMAT),
+            "cannot upgrade from a version older than {MIN_RUNNING_VERSION}; run `ctl upgrade --to {MIN_RUNNING_VERSION}` first"
+        );
+        Ok(())
     }
 
     fn exec_selected(&self, installed: &Path) -> anyhow::Result<()> {

@@ -30,7 +30,8 @@ pub(crate) use streams::{Half, StreamRelay};
 /// Logs and returns the error for an agent or load balancer that is too old. It keeps its containers or its table, and retries.
 fn reject_old_version(role: &str, id: &str) -> Status {
     let message = format!(
-        "{role} {id} runs a version older than {MIN_RUNNING_VERSION}, which the servers do not support; upgrade it to {MIN_RUNNING_VERSION} first"
+        "{role} {id} runs a version older than {MIN_RUNNING_VERSION}, which the servers do not support; \
+         install {MIN_RUNNING_VERSION} or later on its host, and run `roadstead-provision` for that role"
     );
     warn!(reason = message.as_str(), "session rejected");
     Status::failed_precondition(message)

@@ -433,7 +433,7 @@ async fn an_agent_or_load_balancer_from_before_0_5_0_is_told_to_upgrade() {
         let error = error.expect("the session is rejected");
         assert_eq!(error.code(), Code::FailedPrecondition);
         assert!(
-            error.message().contains("upgrade it to 0.5.0 first"),
+            error.message().contains("install 0.5.0 or later"),
             "{error}"
         );
     }

@@ -86,9 +86,6 @@ pub(crate) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
             "--timeout must be at most 30m, and --settle at most 25m".to_owned(),
         ));
     }
-    if let Some(version) = &upgrade.to {
-        versions::check_target(version).map_err(|why| not_upgraded(&why))?;
-    }
 
     let roles = Box::pin(inspect(connection, run.timeout)).await?;
     check_ready(&roles).map_err(|why| not_upgraded(&why))?;

@@ -1,4 +1,4 @@
-//! The oldest versions that an upgrade can start from and lead to.
+//! The oldest version from which an upgrade can start.
 
 use roadstead_client::proto::console::RoleReport;
 use roadstead_core::format::{MIN_RUNNING_FORMAT, MIN_RUNNING_VERSION};
@@ -22,21 +22,6 @@ pub(super) fn check_running(roles: &[RoleReport]) -> Result<(), String> {
          {MIN_RUNNING_VERSION}, then repeat this command",
         too_old.join("\n  ")
     ))
-}
-
-/// Fails if the release to download is too old. Each role checks the data format of the binary itself, before it switches.
-pub(super) fn check_target(version: &str) -> Result<(), String> {
-    if major_and_minor(version) < major_and_minor(MIN_RUNNING_VERSION) {
-        return Err(format!(
-            "version {version} is too old; choose {MIN_RUNNING_VERSION} or later"
-        ));
-    }
-    Ok(())
-}
-
-fn major_and_minor(version: &str) -> Vec<u64> {
-    let numbers = version.split(['.', '-']).take(2);
-    numbers.map_while(|number| number.parse().ok()).collect()
 }
 
 #[cfg(test)]
@@ -76,15 +61,5 @@ mod tests {
         }
         assert!(!error.contains("server"), "{error}");
         assert!(error.contains("upgrade --to 0.5.0"), "{error}");
-    }
-
-    #[test]
-    fn the_target_is_compared_by_number() {
-        for version in ["0.5.0", "0.6.0-rc.1", "0.10.0", "1.0.0"] {
-            assert_eq!(check_target(version), Ok(()), "{version}");
-        }
-        for version in ["0.4.9", "0.1.0"] {
-            assert!(check_target(version).is_err(), "{version}");
-        }
     }
 }
