@@ -175,7 +175,10 @@ async fn a_project_deletes_nothing_that_its_author_may_not_delete() {
         []
     );
     let error = server
-        .grpc(&DeleteProject.0, &request(json!({"name": "pr"})))
+        .grpc(
+            &DeleteProject.0,
+            &request(json!({"name": "pr", "follow": false})),
+        )
         .await
         .unwrap_err();
     assert!(

@@ -276,6 +276,7 @@ async fn deleting_a_project_stops_its_release() {
     fixture.until_a_slow_task_runs().await;
     let request = DeleteProjectRequest {
         name: Some("shop".to_owned()),
+        follow: Some(false),
         ..Default::default()
     };
     let delete = async || {

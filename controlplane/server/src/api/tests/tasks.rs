@@ -134,7 +134,7 @@ fn variables(server: &Server, task: &TaskId) -> BTreeMap<&'static str, String> {
     let state = server.api.newest();
     let task = &state.tasks[task];
     let definition = &state.task_definitions[&task.task_definition];
-    let variables = Variables::new(&state);
+    let variables = Variables::new(&state).unwrap();
     BTreeMap::from_iter(variables.of(task, definition, &definition.content.containers[0]))
 }
 

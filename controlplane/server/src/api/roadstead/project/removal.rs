@@ -6,6 +6,7 @@ mod permissions;
 use std::sync::Arc;
 use std::time::Duration;
 
+use roadstead_core::format::MIN_RUNNING_VERSION;
 use roadstead_core::id::ClusterName;
 use roadstead_core::state::author::Automation;
 use roadstead_core::state::document::DueTimes;
@@ -51,6 +52,11 @@ pub(super) async fn delete(
             "{} is protected. To delete it, first deploy it with `ctl up --protect=false`.",
             id.name
         );
+        return Err(Rejection::client(message).into());
+    }
+    if request.follow.is_none() && !request.dry_run() {
+        // Each poll of an older `ctl` would start a new deletion, even of a project that was deployed again.
+        let message = format!("Delete projects with `ctl` {MIN_RUNNING_VERSION} or later.");
         return Err(Rejection::client(message).into());
     }
     let pass = Pass::new(api, &id, request.volumes())?;

@@ -208,3 +208,20 @@ async fn a_stopping_task_is_awaited_through_a_short_disconnection() {
         Duration::from_hours(1)
     );
 }
+
+#[tokio::test]
+async fn a_client_that_cannot_follow_a_deletion_does_not_start_one() {
+    let fixture = Fixture::with(File::new("web=app:1")).await;
+    let request = DeleteProjectRequest {
+        name: Some("shop".to_owned()),
+        ..Default::default()
+    };
+
+    let response: Result<DeleteProjectResponse, _> = fixture
+        .server
+        .grpc(&projects_rpc::DeleteProject.0, &request)
+        .await;
+
+    assert!(response.unwrap_err().message().contains("0.5.0 or later"));
+    assert!(fixture.server.api.newest().removals.is_empty());
+}
