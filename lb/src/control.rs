@@ -151,7 +151,7 @@ impl Control {
                 Some(table) = tables.recv(), if follows_tables => self.receive(table).await,
                 () = changed.notified() => {}
                 Ok(()) = self.disk.saved.changed() => {}
-                Ok(()) = self.phase.changed() => self.save_whole(),
+                Ok(()) = self.phase.changed() => {}
                 Ok(()) = self.held.changed() => {}
                 () = tick.tick() => {
                     self.shared.table.load().forget_idle(Instant::now());

@@ -38,8 +38,6 @@ pub enum JoinError {
     Server(#[from] EndpointError),
     #[error(transparent)]
     Callback(#[from] CallbackError),
-    #[error("{0} does not support the browser flow; upgrade it to version 0.5.0 or later")]
-    NoBrowserFlow(Endpoint),
 }
 
 /// The role of the joining client.

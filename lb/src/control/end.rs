@@ -15,7 +15,6 @@ impl Control {
     pub(crate) fn stop(&mut self) -> Vec<std::thread::JoinHandle<()>> {
         // A socket left open here would queue connections that are never accepted.
         self.open.clear();
-        self.save_whole();
         drop(std::mem::take(&mut self.udp_ports));
         self.progress.send_replace(Readiness::default());
         let workers = std::mem::take(&mut self.workers);

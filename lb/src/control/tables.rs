@@ -153,22 +153,11 @@ impl Control {
         before
     }
 
-    fn save(&mut self, mut table: ReceivedTable) {
-        if !self.phase.borrow().is_alone() {
-            table.compact();
-        }
+    fn save(&mut self, table: ReceivedTable) {
         self.table = Some(table.clone());
         let number = self.next_number();
         self.disk
             .newest
             .send_replace(AppliedTable { number, table });
-    }
-
-    /// Saves the table without a separate file of changes, because the next process may have an older version.
-    pub(super) fn save_whole(&mut self) {
-        if let Some(mut table) = self.table.clone().filter(|table| table.changes.is_some()) {
-            table.compact();
-            self.save(table);
-        }
     }
 }

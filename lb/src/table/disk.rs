@@ -1,7 +1,6 @@
 //! Persists the last known good table, which is served when starting without the control plane.
 //!
-//! A rollout rewrites only a second file, with the target groups that have changed since. Older versions do not read it, so a process
-//! saves the table whole before it stops or hands over.
+//! A rollout rewrites only a second file, with the target groups that have changed since.
 //!
 //! The table contains private keys, so `durable` makes it readable only by its owner.
 

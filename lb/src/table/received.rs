@@ -60,7 +60,7 @@ impl ReceivedTable {
     }
 
     /// Moves the changes into the whole table.
-    pub(crate) fn compact(&mut self) {
+    fn compact(&mut self) {
         let Some(changes) = self.changes.take() else {
             return;
         };

@@ -56,11 +56,6 @@ async fn a_drained_target_gets_no_request_after_a_crash_although_only_changes_we
     lb.control_plane.kill();
     lb.stop.cancel();
     within(lb.task).await.unwrap().unwrap();
-    assert_eq!(
-        revision_on_disk(lb.data_dir.path()),
-        3,
-        "an older version reads only this file"
-    );
 
     let (mut reports, stop, task) = spawn(config(crashed.path()), lb.control_plane.source());
     within(reports.wait_for(|report| report.table_revision == 3))

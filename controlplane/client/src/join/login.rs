@@ -53,8 +53,6 @@ pub async fn login(
         request.code_verifier = verifier;
         // The first connection may have been closed while it was idle.
         client = JoinClient::new(connect(endpoint, authority_digest).await?);
-    } else if flow == Some("browser") {
-        return Err(JoinError::NoBrowserFlow(endpoint.clone()));
     } else {
         show(&begun);
     }

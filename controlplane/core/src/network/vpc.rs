@@ -224,7 +224,7 @@ impl SubnetPlacement {
 }
 
 /// Returns the first ID that names a subnet from `CreateSubnet`, or an unreadable one.
-pub(crate) fn first_created<'a>(state: &ClusterState, subnets: &'a [String]) -> Option<&'a String> {
+fn first_created<'a>(state: &ClusterState, subnets: &'a [String]) -> Option<&'a String> {
     subnets
         .iter()
         .find(|id| match document::find::<Subnet>(state, id) {

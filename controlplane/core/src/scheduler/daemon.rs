@@ -44,15 +44,11 @@ impl<'a> DaemonScope<'a> {
             return None;
         }
         let definition = state.task_definitions.get(&spec.task_definition)?;
-        let mut required = definition.requirements();
-        if crate::network::vpc::first_created(state, spec.settings.subnets()).is_some() {
-            required.extend([super::places::VPC_ISOLATION]);
-        }
         Some(Self {
             state,
             id,
             spec,
-            required,
+            required: definition.requirements(),
             constraints: definition.constraints_with(&spec.settings.placement_constraints),
             deleted: false,
         })

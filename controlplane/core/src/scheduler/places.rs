@@ -21,19 +21,6 @@ use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::placement::query::groups_on;
 use crate::state::placement::{Constraint, SpreadField, Strategy};
 use crate::state::task::Task;
-use crate::state::task_definition::Requirement;
-
-/// The agent isolates the service names and volumes of tasks from different clusters.
-const SHARED_HOST: Requirement = Requirement {
-    attribute: "roadstead.capability.shared-host",
-    value: None,
-};
-
-/// The agent blocks traffic between tasks of different VPCs.
-pub(super) const VPC_ISOLATION: Requirement = Requirement {
-    attribute: "roadstead.capability.vpc",
-    value: None,
-};
 
 /// An instance's rank, where lower is better. Compares the per-instance strategies in order, then prefers the emptiest
 /// instance, then the lowest ID to make the choice deterministic.
@@ -218,13 +205,10 @@ impl<'p, 'a> Places<'p, 'a> {
             .constraints
             .iter()
             .filter_map(|constraint| self.breaks(constraint, instance));
-        let is_unprepared = instance.cluster != *demand.cluster && !SHARED_HOST.met_by(instance);
-        let unprepared = is_unprepared.then_some(Ineligible::MissingAttribute(SHARED_HOST));
         let lacks = own
             .into_iter()
             .chain(self.lacks_disk(instance))
-            .chain(self.lacks_subnet(instance))
-            .chain(unprepared);
+            .chain(self.lacks_subnet(instance));
         let farthest = broken.chain(lacks).min();
         farthest.or_else(|| self.overload(instance)).or_else(|| {
             self.scratch
@@ -240,11 +224,7 @@ impl<'p, 'a> Places<'p, 'a> {
 
     /// A task follows its data, even if that is outside its subnets' zones.
     fn lacks_subnet(&self, instance: &ContainerInstance) -> Option<Ineligible> {
-        if !self.subnets.allows(instance) && !self.is_tied() {
-            return Some(Ineligible::OtherZone);
-        }
-        (self.subnets.names_created_subnet && !VPC_ISOLATION.met_by(instance))
-            .then_some(Ineligible::MissingAttribute(VPC_ISOLATION))
+        (!self.subnets.allows(instance) && !self.is_tied()).then_some(Ineligible::OtherZone)
     }
 
     pub(crate) fn is_tied(&self) -> bool {

@@ -11,10 +11,7 @@ use roadstead_core::{Command, Rejection};
 
 use crate::fleet::{Fleet, service};
 
-const CAPABILITIES: [&str; 2] = [
-    "roadstead.capability.shared-host",
-    "roadstead.capability.advanced-parameters",
-];
+const CAPABILITIES: [&str; 1] = ["roadstead.capability.advanced-parameters"];
 
 fn prod() -> ClusterName {
     ClusterName::new("prod")
@@ -118,11 +115,9 @@ fn a_cluster_borrows_hosts_until_it_has_one_and_its_data_stays_usable() {
 }
 
 #[test]
-fn nothing_is_borrowed_without_a_pool_or_from_an_older_agent() {
+fn nothing_is_borrowed_without_a_pool() {
     let mut fleet = with_hosts(&[]);
-    fleet.join("old");
     create_in_prod(&mut fleet, "web", Vec::new());
-    assert_eq!(hosts_of(&fleet, "web"), [""; 0]);
 
     fleet.apply(Command::ChangeSetting(SettingChange::HostPool(None)));
     fleet.join_with("a", &CAPABILITIES);

@@ -12,11 +12,7 @@ use crate::fleet::{Fleet, service};
 
 /// Runs four tasks in a subnet of `zone`. Returns their hosts, and whether `ctl doctor` has a note.
 fn place(zone: &str) -> (String, bool) {
-    // The agent of a0 cannot isolate VPCs.
-    let mut fleet = Fleet::new(&["a0"]);
-    for host in ["a1", "b1"] {
-        fleet.join_with(host, &["roadstead.capability.vpc"]);
-    }
+    let mut fleet = Fleet::new(&["a1", "b1"]);
     let subnet = Subnet {
         id: "subnet-1".to_owned(),
         zone: zone.to_owned(),

@@ -1,7 +1,7 @@
 //! Tracks the format version of each other member, to prevent writes that a member would misread.
 //!
-//! Each member's latest response is used. A member that has never responded does not block writes. If it is too old, it
-//! stops at the first unknown command until it is upgraded. A member before [`MIN_RUNNING_FORMAT`] gets no entries at all.
+//! Each member's latest response is used. A member that has never responded does not block writes. If it runs the last release,
+//! it stops at the first unknown command until it is upgraded. A member with a format before [`MIN_RUNNING_FORMAT`] gets no entries.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

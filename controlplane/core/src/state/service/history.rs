@@ -15,8 +15,7 @@ const HISTORY_RETENTION: Duration = Duration::from_hours(90 * 24);
 /// Per-service limit. Every server holds the history in memory.
 const MAX_HISTORY_ENTRIES: usize = 1000;
 
-/// Deadline for writing a receipt. Later counts would cover a different period. It also stops a new leader that has
-/// replayed an old log from writing receipts during an upgrade, when older servers cannot read them.
+/// Deadline for writing a receipt. Later counts would cover a different period.
 const RECEIPT_WITHIN: Duration = Duration::from_secs(60);
 
 /// A deployment's final state. IN_PROGRESS means that a newer deployment superseded it.

@@ -18,8 +18,6 @@ use crate::jobs::Job;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 const DEADLINE: Duration = Duration::from_secs(5);
-/// The data format of the first load balancers that fail their health check before a reboot.
-const WITHDRAWAL_FORMAT: u32 = 13;
 
 pub(crate) fn job(api: &Api) -> Job<'_> {
     Job::every("host patching", INTERVAL, || Box::pin(step(api).err_into()))
@@ -115,34 +113,5 @@ fn unready_reason(report: &RoleReport) -> Option<&'static str> {
     let Some(facts) = &report.facts else {
         return Some("it does not accept commands");
     };
-    if report.role() == Role::LoadBalancer.name() && facts.format() < WITHDRAWAL_FORMAT {
-        return Some("it is too old to move its clients away before a reboot, so upgrade it");
-    }
     facts.on_trial().then_some("it is being upgraded")
-}
-
-#[cfg(test)]
-mod tests {
-    use roadstead_proto::console::RoleFacts;
-
-    use super::*;
-
-    #[test]
-    fn an_old_load_balancer_prevents_patching() {
-        for (role, format, is_ready) in [
-            (Role::LoadBalancer, 12, false),
-            (Role::LoadBalancer, 13, true),
-            (Role::Agent, 12, true),
-        ] {
-            let report = RoleReport {
-                role: Some(role.name().to_owned()),
-                facts: Some(RoleFacts {
-                    format: Some(format),
-                    ..RoleFacts::default()
-                }),
-                ..RoleReport::default()
-            };
-            assert_eq!(statuses(&[report])[0].trouble.is_none(), is_ready);
-        }
-    }
 }
