@@ -160,6 +160,7 @@ nav:
       - benchmarks.md
   - Changelog:
       - changelog/README.md
+      - changelog/0.5.0.md
       - changelog/0.4.0.md
       - changelog/0.3.0.md
       - changelog/0.2.0.md
