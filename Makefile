@@ -24,25 +24,22 @@ cargo := $(unoptimised) cargo
 # Incremental compilation slows a first build down. Only `make test-server` and `make test-e2e` use it.
 export CARGO_INCREMENTAL ?= 0
 programs := -p roadstead-cli --bin ctl -p roadstead-tests --bin load --bin sample-service
-build-tests := $(cargo) build --locked --profile test --workspace --bins
+build-tests := $(cargo) build --locked --workspace --bins
 # The weights in .config/nextest.toml assume six slots for each core.
 slots := --test-threads $$((6 * $$(nproc)))
 # A mirror of Terraform's AWS provider; see tests/tools/skipped.sh.
 export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
-.PHONY: build client build-for-tests build-optimised demo demo-down docs package package-macos release release-packages release-site advisories test test-server test-e2e test-long test-faults test-applications test-bootstrap test-install test-systemd test-distribution test-arm64 test-vm test-containerd2 test-nfs test-full-host test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-logs bench-network bench-volumes bench-server
+.PHONY: build client build-optimised demo demo-down docs package package-macos release release-packages release-site advisories test test-extended test-server test-e2e test-long test-faults test-applications test-bootstrap test-install test-systemd test-distribution test-arm64 test-vm test-containerd2 test-nfs test-full-host test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-logs bench-network bench-volumes bench-server
 
-# A panic aborts, as it does in packages. That saves the code for unwinding, which only tests need.
+# The binaries that the tests use too. Naming an example makes Cargo enable the features that only tests need, so `make test` compiles
+# nothing again.
 build:
-	CARGO_PROFILE_DEV_PANIC=abort $(cargo) build --locked $(programs)
+	$(cargo) build --locked --workspace --bin ctl --bin load --bin sample-service --example table_file
 
 # `ctl` without the server, the agent and the load balancer. This also works on macOS.
 client:
 	CARGO_PROFILE_DEV_PANIC=abort $(if $(filter Linux,$(shell uname -s)),$(cargo),cargo) build --locked --target-dir target/client -p roadstead-cli --no-default-features
-
-# The same binaries as `make test` builds them. They replace those of `make build`.
-build-for-tests:
-	$(build-tests) --test e2e
 
 build-optimised:
 	$(cargo-optimised) build --locked --profile dist $(programs) $(more)
@@ -56,11 +53,12 @@ demo:
 demo-down:
 	packaging/demo-down.sh "$(binaries)"
 
-# PART=1/3 runs a third of the tests. So it does for `make test-long`.
-test:
+# `test` has the unit, in-process and simulation tests, and the end-to-end tests of the main promises. `test-extended` has the other
+# end-to-end tests, which need many more tools. PART=1/3 runs a third of the tests, also of `make test-long`.
+test test-extended:
 	@tests/tools/preflight.sh $@
 	tests/setup.sh build
-	$(unoptimised) PROPTEST_RNG_SEED=16 ROADSTEAD_CTL="$(binaries)/ctl" tests/run.sh
+	$(unoptimised) PROPTEST_RNG_SEED=16 ROADSTEAD_CTL="$(binaries)/ctl" tests/run.sh $@
 
 # The server's in-process tests, or those whose name contains TEST: the quickest loop while you edit a handler.
 test-server:
@@ -70,10 +68,10 @@ test-server:
 # The end-to-end tests whose name contains TEST, one at a time, without building the unit tests.
 test-e2e:
 	@tests/tools/preflight.sh $@
-	tests/setup.sh build run test
+	tests/setup.sh build run test extended
 	CARGO_INCREMENTAL=1 $(build-tests) --test e2e
 	CARGO_INCREMENTAL=1 ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run --locked --workspace --test e2e --test-threads 1 \
-	    --run-ignored all -E "not $$(tests/tools/long-tests.sh)" $(TEST)
+	    --run-ignored all -E "not $$(tests/tools/tests-of.sh test-long)" $(TEST)
 
 # The slow tests: thousands of random histories, an upgrade from the last release, AWS's other clients, Terraform and more. It continues
 # after a failure. The last release is built first, unless ROADSTEAD_RELEASED_CTL names its `ctl`.
@@ -81,11 +79,11 @@ long := $(cargo) nextest run --workspace --locked --test-threads $$((2 * $$(npro
 ROADSTEAD_RELEASED_CTL ?= $$(tests/tools/released.sh 67f2570 $(release-build))
 test-long:
 	@tests/tools/preflight.sh $@
-	tests/setup.sh build run test long applications release
+	tests/setup.sh build run test extended long applications release
 	$(build-tests) --tests
 	released="$(ROADSTEAD_RELEASED_CTL)" || exit; status=0; \
 	ROADSTEAD_CTL="$(binaries)/ctl" ROADSTEAD_RELEASED_CTL="$$released" \
-	    $(long) --run-ignored only -E "($$(tests/tools/skipped.sh)) & $$(tests/tools/long-tests.sh)" || status=$$?; \
+	    $(long) --run-ignored only -E "($$(tests/tools/skipped.sh)) & $$(tests/tools/tests-of.sh test-long)" || status=$$?; \
 	PROPTEST_CASES=1024 $(long) -E 'package(roadstead-core) & test(/^properties::/)' || status=$$?; \
 	exit $$status
 
@@ -95,7 +93,7 @@ test-long:
 # POSTGRES=1 runs the PostgreSQL recipe as the only work.
 test-faults:
 	@tests/tools/preflight.sh $@
-	tests/setup.sh build run test $(if $(POSTGRES),long)
+	tests/setup.sh build run test extended $(if $(POSTGRES),long)
 	$(build-tests) --test faults
 	$(if $(CTL),,released="$(ROADSTEAD_RELEASED_CTL)" &&) ROADSTEAD_CTL="$(abspath $(or $(CTL),$(binaries)/ctl))" ROADSTEAD_RELEASED_CTL="$${released-}" \
 	    $(cargo) nextest run --workspace --locked --profile long --test faults --run-ignored only --no-capture
@@ -104,22 +102,22 @@ test-faults:
 # and CTL tests another binary.
 test-applications:
 	@tests/tools/preflight.sh $@
-	tests/setup.sh build run test applications
+	tests/setup.sh build run test extended applications
 	$(build-tests) --test applications
 	ROADSTEAD_CTL="$(abspath $(or $(CTL),$(binaries)/ctl))" $(cargo) nextest run --workspace --locked --profile long --test applications \
 	    --run-ignored only --test-threads $$((3 * $$(nproc))) --success-output immediate $(TEST)
 
 # `ctl cluster bootstrap`, `ctl host add` and address changes, on four Debian 13 hosts with sshd.
 test-bootstrap:
-	tests/setup.sh build run test
-	$(MAKE) build-for-tests client
+	tests/setup.sh build run test extended
+	$(MAKE) build client
 	ROADSTEAD_CLIENT="$(CURDIR)/target/client/$(machine)/debug/ctl" tests/systemd/run.sh "$(binaries)" --suite trixie --scenario bootstrap
 
 # `cargo install --git`, and then the users' workflow with the client that it has installed. FLAGS=--debug is quicker.
 test-install:
-	tests/setup.sh build run test release
+	tests/setup.sh build run test extended release
 	tests/package/cargo-install.sh $(FLAGS)
-	$(MAKE) build-for-tests
+	$(MAKE) build
 	ROADSTEAD_CLIENT="$(CURDIR)/target/install/client/bin/ctl" ROADSTEAD_CTL="$(binaries)/ctl" \
 	    $(long) --test e2e --run-ignored all the_workflow_for_users
 
@@ -158,51 +156,51 @@ release-site:
 	rm -rf target/site
 	packaging/release/site.sh target/packages target/site target/docs
 
-# One test of `make test` alone: the provisioning script on three hosts that run systemd.
+# One test of `make test-extended` alone: the provisioning script on three hosts that run systemd.
 test-systemd:
-	tests/setup.sh build run test
-	$(MAKE) build-for-tests
+	tests/setup.sh build run test extended
+	$(MAKE) build
 	tests/systemd/run.sh "$(binaries)"
 
 # The same on another Debian release, once with each firewall, and through a containerd upgrade. The root is cached in target/roots.
 SUITE ?= trixie
 test-distribution:
-	tests/setup.sh build run test
-	$(MAKE) build-for-tests
+	tests/setup.sh build run test extended
+	$(MAKE) build
 	tests/systemd/run.sh "$(binaries)" --suite $(SUITE) --firewall firewalld
 	tests/systemd/run.sh "$(binaries)" --suite $(SUITE) --firewall ufw
 
 # The arm64 package in an emulated machine: `ctl dev`, and then a cluster together with this machine.
 test-arm64:
-	tests/setup.sh build package run test aarch64 emulator
-	$(MAKE) build-for-tests
-	$(MAKE) build-for-tests ARCH=aarch64
+	tests/setup.sh build package run test extended aarch64 emulator
+	$(MAKE) build
+	$(MAKE) build ARCH=aarch64
 	tests/arm64/run.sh "$(binaries)" target/aarch64-unknown-linux-gnu/debug
 
 # AppArmor, `ctl drill installation`, a rollout and the agent's tests in an emulated Debian 13 with cgroup v2 and crun. ONLY selects parts.
 test-vm:
-	tests/setup.sh build run test nfs
+	tests/setup.sh build run test extended nfs
 	$(build-tests) --examples --test containerd
 	tests=$$($(build-tests) --examples --test containerd --message-format json | sed -n 's|.*"executable":"\([^"]*/deps/containerd-[^"]*\)".*|\1|p') && \
 	    tests/vm/run.sh "$(binaries)" "$$tests" $(ONLY)
 
-# The agent's and the end-to-end tests of `make test` on containerd 2, or those whose name contains TEST.
+# The agent's and the end-to-end tests, except the slow ones, on containerd 2, or those whose name contains TEST.
 test-containerd2:
-	tests/setup.sh build run test
+	tests/setup.sh build run test extended
 	$(build-tests) --examples --test containerd --test e2e
 	ROADSTEAD_CTL="$(binaries)/ctl" $(unoptimised) tests/tools/with-containerd2.sh cargo nextest run --locked --workspace --test containerd --test e2e \
-	    $(slots) --run-ignored all -E "($$(tests/tools/skipped.sh)) - $$(tests/tools/long-tests.sh)" $(TEST)
+	    $(slots) --run-ignored all -E "($$(tests/tools/skipped.sh)) - $$(tests/tools/tests-of.sh test-long)" $(TEST)
 
 # EFS file systems on the kernel's NFS server, and volume snapshots under cgroup v2, in an emulated x86-64 machine.
 test-nfs:
-	tests/setup.sh build run test nfs
-	$(MAKE) build-for-tests
+	tests/setup.sh build run test extended nfs
+	$(MAKE) build
 	tests/nfs/run.sh "$(binaries)"
 
 # Leaks, a fork bomb and a full connection table under cgroup v2, in the same machine with 1 GiB.
 test-full-host:
-	tests/setup.sh build run test nfs
-	$(MAKE) build-for-tests
+	tests/setup.sh build run test extended nfs
+	$(MAKE) build
 	tests/nfs/run.sh "$(binaries)" full-host
 
 # Three virtual machines by `vagrant up`, as users have them: limits, kills, a rollout, a reboot, a loss, an upgrade, a restore.
@@ -216,7 +214,7 @@ test-vagrant:
 
 # Every page of the console at three widths, from its tests, and the pictures of the docs.
 screenshots:
-	tests/setup.sh build run test
+	tests/setup.sh build run test extended
 	$(build-tests) --tests
 	SCREENSHOTS="$(CURDIR)/target/screenshots" ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run --workspace --locked --run-ignored all -E 'binary(=e2e) & test(/^console::/)'
 	for name in overview deployment; do cp target/screenshots/$$name-1280.png docs/guides/console/$$name.png; done
@@ -226,7 +224,7 @@ screenshots:
 CASES := 200000
 fuzzed := $(addprefix -p roadstead-,agent compose fuzz http1 lb logs scan tests wire) --lib
 fuzz:
-	tests/setup.sh build test fuzz
+	tests/setup.sh build test extended fuzz
 	FUZZ_DIRECTORY=$(CURDIR)/target/fuzz FUZZ_SECONDS=$$((60 * $(or $(MINUTES),10))) PROPTEST_CASES=$(CASES) \
 	    RUSTC_WORKSPACE_WRAPPER=$(CURDIR)/tests/fuzz/rustc.sh $(cargo) nextest run --locked $(fuzzed) --features roadstead-fuzz/libfuzzer \
 	    --profile fuzz $(slots) --run-ignored all -E '(test(fuzz_) | test(::fuzz::)) & test(/$(or $(TEST),.)/)'
@@ -272,7 +270,7 @@ setup-peers := $(if $(peers),tests/bench/require-disposable-vm.sh && tests/setup
 # The figures of docs/benchmarks.md, or the parts in ONLY. The other bench targets measure one area in more depth.
 bench:
 	$(setup-peers)
-	tests/setup.sh build run test bench
+	tests/setup.sh build run test extended bench
 	$(MAKE) build-optimised more="--bin bench"
 	tests/bench/run.sh "$(optimised)" $(ONLY)
 
@@ -297,7 +295,7 @@ bench-logs:
 # nothing is optimised.
 bench-network:
 	$(setup-peers)
-	tests/setup.sh build run test bench
+	tests/setup.sh build run test extended bench
 	$(MAKE) build
 	RATE=1gbit tests/bench/network.sh "$(binaries)"
 	RATE=10gbit tests/bench/network.sh "$(binaries)"

@@ -1,8 +1,8 @@
 #!/bin/bash
 # Installs what is missing on a Debian machine, and says what and why. Run as root:
 #
-#   tests/setup.sh MODE...      MODE is any of  compile  build  package  release  macos  run  test  long  fuzz  aarch64
-#                                               emulator  nfs  vagrant  check  bench  peers  applications
+#   tests/setup.sh MODE...      MODE is any of  compile  build  package  release  macos  run  test  extended  long  fuzz
+#                                               aarch64  emulator  nfs  vagrant  check  bench  peers  applications
 #
 # What is there already is left alone, also when it came from elsewhere (Docker's containerd, for one). The packages
 # start no daemon, now or at the next boot: Roadstead starts its own containerd, and the tests their own registry.
@@ -162,15 +162,18 @@ for_mode() {
             need_command nft nftables "forwards the host ports of tasks in bridge mode"
             ;;
         test)
+            # With `build` and `run`, at most ten packages: anything else belongs to `extended`.
             need_command ip iproute2 "makes the tests' hosts: network namespaces and a bridge"
+            need_command curl curl "sends the tutorial's requests"
+            need_tool cargo-nextest 0.9.143 "runs the tests, each in a process of its own with a time limit"
+            ;;
+        extended)
             "$here/tools/has-crun.sh" || add_optional crun=1.27 "starts containers faster than runc"
             need_command unpigz pigz "containerd unpacks images faster with it"
             need_command strace strace "slows a server's disk"
             need_command wg wireguard-tools "sets up the encrypted links between hosts"
             need_command wireguard-go wireguard-go "carries them where the kernel does not"
             need_command mkfs.ext4 e2fsprogs "makes a disk that can be filled"
-            need_command curl curl "asks a provisioned host's load balancer"
-            need_tool cargo-nextest 0.9.143 "runs the tests, each in a process of its own with a time limit"
             need_package busybox-static "the container of the agent's tests"
             need_command openssl openssl "makes the certificates of the load balancer's guide"
             need_command pebble pebble "an ACME authority, on loopback"
@@ -330,7 +333,7 @@ for_mode() {
             need_program traefik traefik=3.7.1 "the load balancer of all three"
             ;;
         *)
-            echo "usage: $0 compile|build|package|release|macos|run|test|long|fuzz|aarch64|emulator|nfs|vagrant|check|bench|peers|applications ..." >&2
+            echo "usage: $0 compile|build|package|release|macos|run|test|extended|long|fuzz|aarch64|emulator|nfs|vagrant|check|bench|peers|applications ..." >&2
             exit 2
             ;;
     esac

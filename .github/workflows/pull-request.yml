@@ -34,7 +34,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
         with: {cache: test}
-      - run: as-root make test PART=${{ matrix.part }}/3
+      - run: as-root make test test-extended PART=${{ matrix.part }}/3
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

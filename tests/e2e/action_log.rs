@@ -41,7 +41,7 @@ async fn until_told(
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_task_is_explained_from_its_command_to_its_end_and_a_host_by_its_notice()
 -> anyhow::Result<()> {
     let mut cluster = Cluster::control_plane_alone().await?;
@@ -123,7 +123,7 @@ fn start_server(directory: &Path, id: usize) -> anyhow::Result<Process> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn events_are_followed_through_a_failover_and_read_without_a_quorum() -> anyhow::Result<()> {
     let directory = tempfile::Builder::new().prefix("rsw").tempdir()?;
     let directory = directory.path();

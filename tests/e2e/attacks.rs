@@ -83,19 +83,19 @@ async fn is_held(path: &str, attack: &[&str]) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn slow_headers() -> anyhow::Result<()> {
     is_held("/", &["-H"]).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn slow_bodies() -> anyhow::Result<()> {
     is_held("/", &["-B", "-s", "8192"]).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn slow_readers() -> anyhow::Result<()> {
     is_held(
         "/large",

@@ -23,19 +23,19 @@ fn run(program: &str, scripts: &[&str], arguments: &[&str]) -> anyhow::Result<()
 }
 
 #[test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 fn an_sdk_reads_every_answer() -> anyhow::Result<()> {
     run(binaries::python_with_boto3()?, &["sdk.py"], &[])
 }
 
 #[test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 fn a_recent_sdk_manages_daemons_and_tags() -> anyhow::Result<()> {
     run(PYTHON, &["daemons.py"], &["--recent"])
 }
 
 #[test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 fn an_sdk_manages_daemon_services_and_constraints() -> anyhow::Result<()> {
     run(binaries::python_with_boto3()?, &["daemons.py"], &[])
 }
@@ -48,32 +48,32 @@ fn members_are_taken_and_refused_as_the_guide_says() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn services_in_a_new_cluster_answer_through_two_load_balancers_on_one_port()
 -> anyhow::Result<()> {
     on_a_host(binaries::python_with_boto3()?, "own_cluster.py").await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn tasks_reach_only_their_own_vpc() -> anyhow::Result<()> {
     on_a_host(binaries::python_with_boto3()?, "vpcs.py").await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn listeners_relay_udp_rewrite_urls_and_apply_web_acls() -> anyhow::Result<()> {
     on_a_host(binaries::python_with_boto3()?, "listeners.py").await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn what_a_user_sets_up_has_only_that_users_rights() -> anyhow::Result<()> {
     on_a_host(binaries::python_with_boto3()?, "authors.py").await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn code_deploy_shifts_traffic_and_reports_failures() -> anyhow::Result<()> {
     on_a_host(binaries::python_with_boto3()?, "code_deploy.py").await
 }

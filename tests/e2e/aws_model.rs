@@ -3,14 +3,15 @@
 use roadstead_tests::Cluster;
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn every_accepted_field_is_read_back_changed_and_cleared() -> anyhow::Result<()> {
     run_script(Cluster::start_with(&[]).await?, "main.py").await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
-async fn concurrent_creates_have_the_same_outcome_as_sequential_ones() -> anyhow::Result<()> {
+#[ignore = "needs root: `make test-extended`"]
+async fn concurrent_creates_of_every_resource_have_the_outcome_of_sequential_ones()
+-> anyhow::Result<()> {
     run_script(Cluster::control_plane_alone().await?, "race.py").await
 }
 

@@ -97,7 +97,7 @@ impl Site {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn three_servers_are_one_registry_by_the_specification_and_by_ecr() -> anyhow::Result<()> {
     let site = Site::new(3, 0).await?;
     site.step("specification.run()")?;

@@ -94,7 +94,7 @@ impl FixedResponseLb {
 /// The measured costs were 1.8, 12, 16, 5 and 18 KiB. The bounds are at least twice that, and are meant to catch a leak
 /// or an extra buffer.
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn each_connection_of_a_flood_costs_little_memory() -> anyhow::Result<()> {
     for (kind, is_tls, beginning, most_kibibytes) in [
         ("silent", false, b"".as_slice(), 8),
@@ -127,7 +127,7 @@ async fn each_connection_of_a_flood_costs_little_memory() -> anyhow::Result<()> 
 
 /// Connections over the limit wait in the kernel's backlog until others close.
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn no_more_connections_are_open_than_there_may_be() -> anyhow::Result<()> {
     const MAX_CONNECTIONS: usize = 100;
     let answering =

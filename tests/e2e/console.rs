@@ -29,7 +29,7 @@ async fn a_bad_rollout_and_a_crash_are_seen_understood_and_undone() -> anyhow::R
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_session_has_the_rights_of_its_user_and_no_more() -> anyhow::Result<()> {
     on_one_host("roles").await
 }
@@ -41,7 +41,7 @@ async fn an_operator_manages_the_resources_of_a_cluster() -> anyhow::Result<()> 
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_project_is_released_twice_and_rolled_back() -> anyhow::Result<()> {
     on_one_host("project").await
 }

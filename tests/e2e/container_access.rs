@@ -96,7 +96,7 @@ fn ctl(cluster: &Cluster, arguments: &[&str]) -> Command {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn from_outside() -> anyhow::Result<()> {
     let cluster = start().await?;
     commands_end_as_they_do_there(&cluster)?;
@@ -386,7 +386,7 @@ fn usage_is_shown(cluster: &Cluster) -> anyhow::Result<()> {
 
 /// `aws ecs execute-command` opens a terminal, and tasks can read their metadata at 169.254.170.2.
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn aws_s_tools_reach_containers_and_these_know_their_task() -> anyhow::Result<()> {
     let cluster = start().await?;
     let variables = succeeds(&cluster, &["aws", "env", "--output", "json"])?;

@@ -7,14 +7,14 @@ use crate::manual::run;
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/e2e/docker_parity/compare.py");
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn image_and_security_settings_have_the_same_effect() -> anyhow::Result<()> {
     compare(&[]).await
 }
 
 /// The other tests use crun, but hosts without a recent one use runc.
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn the_settings_have_the_same_effect_with_runc() -> anyhow::Result<()> {
     compare(&["--oci-runtime", "runc"]).await
 }

@@ -25,7 +25,7 @@ const SERVICE: &str = r#"{"serviceName": "poc", "taskDefinition": "poc-app", "de
 type Variables = BTreeMap<String, String>;
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn behind_a_load_balancer_with_a_log() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     let ctl = |arguments: &[&str]| said(&cluster, arguments);

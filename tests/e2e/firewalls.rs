@@ -10,7 +10,7 @@ const BALANCER: usize = 0;
 const AGENT: usize = 1;
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn tasks_are_reached_whatever_others_do_to_the_firewall() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(2)?;
     hosts.start_control_plane(&[BALANCER]).await?;

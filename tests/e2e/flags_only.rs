@@ -6,7 +6,7 @@ use roadstead_tests::Cluster;
 use crate::manual::run;
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn an_image_runs_once_and_on_a_schedule_that_is_started_by_hand() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     let folder = tempfile::tempdir()?;
@@ -55,7 +55,7 @@ async fn an_image_runs_once_and_on_a_schedule_that_is_started_by_hand() -> anyho
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_rejected_command_with_several_writes_changes_nothing() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     let folder = tempfile::tempdir()?;

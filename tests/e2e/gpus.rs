@@ -36,7 +36,7 @@ fn specification(folder: &Path) -> Value {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_task_gets_a_free_gpu_even_after_the_agent_restarts() -> anyhow::Result<()> {
     let directory = tempfile::tempdir()?;
     let (folder, cdi) = (directory.path(), directory.path().join("cdi"));

@@ -41,7 +41,7 @@ fn refusing(folder: &Path, plain: u16, secure: u16) -> anyhow::Result<String> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn an_answer_before_the_end_of_an_upload_is_not_lost() -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let folder = folder.path();
@@ -82,7 +82,7 @@ async fn an_answer_before_the_end_of_an_upload_is_not_lost() -> anyhow::Result<(
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_client_without_a_common_cipher_is_told_so() -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let (plain, secure) = (free_port()?, free_port()?);
@@ -104,7 +104,7 @@ async fn a_client_without_a_common_cipher_is_told_so() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn no_client_fills_the_log() -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let (plain, secure) = (free_port()?, free_port()?);

@@ -195,7 +195,7 @@ const LISTS: &[&str] = &[
 ];
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn bad_commands_are_refused_and_change_nothing() -> anyhow::Result<()> {
     let cluster = Cluster::control_plane_alone().await?;
     write_files(&cluster)?;

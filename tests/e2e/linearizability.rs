@@ -131,7 +131,7 @@ async fn fifty_kills_and_every_other_fault_cost_no_write_and_no_request() -> any
 
 /// The restarted server cannot ask the missing one which format it reads.
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn writes_stay_atomic_after_a_restart_while_another_server_is_down() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(3)?;
     hosts.start_control_plane(&SERVERS).await?;

@@ -43,7 +43,7 @@ async fn gets_lines(file: &Path) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_log_that_is_moved_away_under_load_lacks_no_line() -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let (port, target) = (free_port()?, free_port()?);
@@ -91,7 +91,7 @@ async fn a_log_that_is_moved_away_under_load_lacks_no_line() -> anyhow::Result<(
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_log_that_cannot_be_opened_yet_keeps_nobody_from_being_served() -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let (port, target) = (free_port()?, free_port()?);
@@ -122,7 +122,7 @@ fn answering(port: u16) -> String {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn health_says_which_port_is_taken_until_it_is_free() -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let (port, metrics) = (free_port()?, free_port()?);
@@ -164,7 +164,7 @@ fn create_listener(cluster: &Cluster, port: &str) -> anyhow::Result<Output> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_taken_port_is_refused_and_status_says_which_one_was_taken_later() -> anyhow::Result<()> {
     let mut cluster = Cluster::control_plane_alone().await?;
     let somebody = [

@@ -14,7 +14,7 @@ use serde_json::Value;
 const DEADLINE: Duration = Duration::from_secs(60);
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn ctl_cloudwatch_and_prometheus_tell_what_a_service_has_done() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     let web = Web::start(&cluster.client, 2).await?;

@@ -114,7 +114,7 @@ token create
 status --endpoint localhost:5000";
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn mistakes_say_what_to_do() -> anyhow::Result<()> {
     let cluster = Cluster::control_plane_alone().await?;
     for (name, text) in FILES.into_iter().chain([("project.yaml", PROJECT)]) {

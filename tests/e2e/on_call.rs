@@ -18,7 +18,7 @@ async fn run(script: &str) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn every_kind_of_channel_gets_a_problem_and_its_resolution() -> anyhow::Result<()> {
     run("channels").await
 }
@@ -30,7 +30,7 @@ async fn alarms_and_ecs_events_reach_topics_and_schedules_run_tasks() -> anyhow:
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn logs_are_searched_queried_and_counted() -> anyhow::Result<()> {
     run("search").await
 }

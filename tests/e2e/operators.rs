@@ -13,13 +13,13 @@ async fn run(script: &str, count: u8) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_support_bundle_contains_no_secret() -> anyhow::Result<()> {
     run("bundle", 1).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_changed_download_is_rejected() -> anyhow::Result<()> {
     run("downloads", 1).await
 }

@@ -28,7 +28,7 @@ struct Story {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn tasks_go_where_they_belong() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(2)?;
     hosts.start_control_plane(&[0]).await?;

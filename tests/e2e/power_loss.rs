@@ -8,7 +8,7 @@ use roadstead_tests::proto::console::WatchServiceRequest;
 use roadstead_tests::{Hosts, Process, eventually};
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn only_synced_writes_survive() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(1)?;
     hosts[0].share_one_disk(64)?;
@@ -29,7 +29,7 @@ async fn only_synced_writes_survive() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn an_image_runs_although_the_power_failed_right_after_its_import() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(1)?;
     hosts[0].share_one_disk(2048)?;
@@ -59,7 +59,7 @@ async fn an_image_runs_although_the_power_failed_right_after_its_import() -> any
 
 /// The repair for an image that an earlier version did not sync. A layer that stayed would be reused by the next pull.
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn the_layers_of_a_deleted_image_are_gone_at_once() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(1)?;
     hosts.start_control_plane(&[0]).await?;
@@ -87,7 +87,7 @@ async fn the_layers_of_a_deleted_image_are_gone_at_once() -> anyhow::Result<()> 
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_stream_ends_when_its_server_loses_power() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(1)?;
     hosts.start_control_plane(&[0]).await?;

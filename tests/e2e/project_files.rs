@@ -69,7 +69,7 @@ async fn serves(port: u16, version: &str) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn files_are_applied() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     let file = cluster.directory().join("shop.yaml");

@@ -26,7 +26,7 @@ async fn a_django_application_goes_from_its_folder_to_https() -> anyhow::Result<
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_project_is_built_released_previewed_and_deleted() -> anyhow::Result<()> {
     run("lifecycle", 2, &[]).await
 }
@@ -38,67 +38,67 @@ async fn a_team_follows_the_guide_to_staging_and_production() -> anyhow::Result<
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn environments_keep_their_own_variables_and_sources() -> anyhow::Result<()> {
     run("environments", 1, &[]).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn the_routes_and_restrictions_of_a_file_take_effect() -> anyhow::Result<()> {
     run("routing", 1, &[]).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn compose_settings_take_effect_across_hosts() -> anyhow::Result<()> {
     run("semantics", 2, &[]).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn an_operator_of_one_cluster_deploys_a_project() -> anyhow::Result<()> {
     run("delegation", 1, &[]).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_database_keeps_its_volume_and_its_password() -> anyhow::Result<()> {
     run("passwords", 1, &[]).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_renamed_service_waits_for_the_old_writer() -> anyhow::Result<()> {
     run("rename", 1, &[]).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_release_ends_in_one_version_without_its_client() -> anyhow::Result<()> {
     run("releases", 1, &[]).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_good_release_loses_nothing_between_services() -> anyhow::Result<()> {
     run("good_releases", 2, &[]).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_release_that_fails_its_requests_is_rolled_back() -> anyhow::Result<()> {
     run("bad_releases", 1, &[]).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn all_views_agree_about_a_crashing_or_closed_task() -> anyhow::Result<()> {
     run("verdicts", 1, &[]).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_service_that_does_not_start_names_its_cause() -> anyhow::Result<()> {
     run("causes", 1, &[]).await
 }
@@ -110,31 +110,31 @@ async fn every_builder_deploys_what_its_inputs_say() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn services_sleep_complete_and_time_out() -> anyhow::Result<()> {
     run("dormancy", 1, &[]).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn images_are_pulled_while_the_release_job_runs() -> anyhow::Result<()> {
     run("prefetch", 1, &[]).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn only_a_trusted_proxy_names_the_client() -> anyhow::Result<()> {
     run("cdn", 1, &[]).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn the_deployment_and_incident_procedures_work() -> anyhow::Result<()> {
     run("procedures", 1, &[]).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn production_displaces_a_preview_when_full_hosts_lose_one() -> anyhow::Result<()> {
     run_with_faults("projects/full_hosts", 3, &[], tempfile::tempdir()?.path()).await
 }

@@ -20,7 +20,7 @@ services:
 ";
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn regions_serve_the_world() -> anyhow::Result<()> {
     let world = World::start().await?;
     world.write("shop.yaml", PROJECT)?;
@@ -206,7 +206,7 @@ async fn a_certificate_is_renewed_by_tls_alone_after_a_restart() -> anyhow::Resu
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn the_authority_decides_when_a_certificate_is_renewed_and_retried() -> anyhow::Result<()> {
     let world = World::start().await?;
     let authority = world.start_authority(90 * 86_400).await?;

@@ -18,31 +18,31 @@ fn check(version: &str) -> anyhow::Result<()> {
 }
 
 #[test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 fn opens_the_data_of_release_0_1_0() -> anyhow::Result<()> {
     check("0.1.0")
 }
 
 #[test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 fn opens_the_data_of_release_0_2_0() -> anyhow::Result<()> {
     check("0.2.0")
 }
 
 #[test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 fn opens_the_data_of_release_0_3_0() -> anyhow::Result<()> {
     check("0.3.0")
 }
 
 #[test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 fn opens_the_data_of_release_0_4_0() -> anyhow::Result<()> {
     check("0.4.0")
 }
 
 #[test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 fn opens_the_data_of_release_0_5_0() -> anyhow::Result<()> {
     check("0.5.0")
 }

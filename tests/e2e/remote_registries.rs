@@ -12,7 +12,7 @@ use roadstead_tests::web::{self, Web};
 use roadstead_tests::{Cluster, http};
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn nginx_is_pulled_with_credentials_and_serves() -> anyhow::Result<()> {
     let mut cluster = Cluster::control_plane_alone().await?;
     let registry = Registry::start(cluster.directory()).await?;

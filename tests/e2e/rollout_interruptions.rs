@@ -12,7 +12,7 @@ const DEADLINE: Duration = Duration::from_secs(30);
 const TASKS: i32 = 10;
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_rollout_completes_after_its_server_was_killed_and_restarted() -> anyhow::Result<()> {
     let mut cluster = Cluster::start().await?;
     let client = cluster.client.clone();

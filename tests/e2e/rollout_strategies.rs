@@ -97,7 +97,7 @@ impl Shop {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_good_revision_loses_no_request_and_a_failing_canary_goes_back() -> anyhow::Result<()> {
     let mut shop = Shop::open().await?;
     for (flags, shown) in [
@@ -148,7 +148,7 @@ async fn a_good_revision_loses_no_request_and_a_failing_canary_goes_back() -> an
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn hooks_a_test_listener_and_alarms_work_by_the_api_of_ecs() -> anyhow::Result<()> {
     let Shop { cluster, web } = Shop::open().await?;
     let revision = cluster

@@ -63,7 +63,7 @@ async fn after_a_rotation_and_never_on_a_disk() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn an_environment_file_is_below_the_definition() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     let file = cluster.directory().join("prod.env");
@@ -82,7 +82,7 @@ async fn an_environment_file_is_below_the_definition() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn an_image_is_pulled_with_the_credentials_of_its_task() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     let registry = Registry::start(cluster.directory()).await?;
@@ -100,7 +100,7 @@ async fn an_image_is_pulled_with_the_credentials_of_its_task() -> anyhow::Result
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn one_that_is_missing_stops_the_task_and_is_named() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     let container = with_secrets(&[("TOKEN", "prod/none")]);

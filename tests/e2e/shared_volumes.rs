@@ -46,7 +46,7 @@ fn definition() -> RegisterTaskDefinitionRequest {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn until_somebody_removes_them() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     let client = &cluster.client;
@@ -121,7 +121,7 @@ fn path(path: &Path) -> anyhow::Result<&str> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn what_a_backup_has_comes_back_whole_or_not_at_all() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     cluster.client.register(definition()).await?;

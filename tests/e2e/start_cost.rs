@@ -22,7 +22,7 @@ const BUDGET: [(&str, usize); 4] = [
 const STARTS: i32 = 8;
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_start_keeps_its_budget_of_processes_and_syncs() -> anyhow::Result<()> {
     let mut cluster = Cluster::start().await?;
     // The first task also sets up the host.

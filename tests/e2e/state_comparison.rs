@@ -8,7 +8,7 @@ use roadstead_tests::{Hosts, eventually};
 const SERVERS: [usize; 3] = [0, 1, 2];
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_corrupted_state_is_a_problem_until_its_server_is_deleted() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(3)?;
     fs::create_dir(hosts[2].fault_directory())?;

@@ -11,7 +11,7 @@ use roadstead_tests::{Client, Cluster, eventually};
 const DEADLINE: Duration = Duration::from_secs(60);
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn an_image_that_cannot_be_pulled() -> anyhow::Result<()> {
     // Nothing listens on port 1 of this machine.
     let task = stopped_in_rollout_to(web::container("127.0.0.1:1/missing:v1", &[])).await?;
@@ -23,7 +23,7 @@ async fn an_image_that_cannot_be_pulled() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_container_that_exits_at_once() -> anyhow::Result<()> {
     let exits = web::container("sample:v2", &[("AT_START", "/exit?code=3")]);
     let task = stopped_in_rollout_to(exits).await?;
@@ -37,7 +37,7 @@ async fn a_container_that_exits_at_once() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_container_that_is_killed_for_memory() -> anyhow::Result<()> {
     let eats = web::container("sample:v2", &[("AT_START", "/memory?mib=256")]);
     let task = stopped_in_rollout_to(eats).await?;

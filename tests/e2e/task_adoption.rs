@@ -41,7 +41,7 @@ async fn containers_live_on_without_their_agent_and_the_next_one_adopts_them() -
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn containers_live_on_without_containerd_and_the_agent_finds_them_again() -> anyhow::Result<()>
 {
     let mut cluster = Cluster::start().await?;

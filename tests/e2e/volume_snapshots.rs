@@ -13,13 +13,13 @@ async fn run(script: &str, count: u8, images: &[&str]) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_volume_is_snapshotted_restored_moved_and_failed_over() -> anyhow::Result<()> {
     run("lifecycle", 2, &[]).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_backup_from_before_a_failover_does_not_bring_back_older_data() -> anyhow::Result<()> {
     run("restore", 2, &[]).await
 }

@@ -58,13 +58,13 @@ async fn talk(server: Peer, client: Peer) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn from_python_to_node() -> anyhow::Result<()> {
     talk(NODE_SERVER, PYTHON_CLIENT).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn from_node_to_python() -> anyhow::Result<()> {
     talk(PYTHON_SERVER, NODE_CLIENT).await
 }

@@ -18,7 +18,7 @@ fn run(script: &str) -> anyhow::Result<()> {
 }
 
 #[test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 fn systemd_hosts_are_provisioned_upgraded_and_removed() -> anyhow::Result<()> {
     run("systemd/run.sh")
 }

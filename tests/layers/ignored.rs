@@ -1,4 +1,4 @@
-//! Checks the `#[ignore]` attributes, from which `tests/tools/long-tests.sh` selects the tests of `make test-long`.
+//! Checks the `#[ignore]` attributes, from which `tests/tools/tests-of.sh` selects the tests of each make target.
 
 use std::fs;
 use std::path::Path;
@@ -7,7 +7,8 @@ const FOLDERS: [&str; 6] = ["agent", "cli", "controlplane", "lb", "proto", "test
 /// Tests in these folders need root, unless they are in an inline `mod tests`.
 const PRIVILEGED: [&str; 3] = ["agent/tests/containerd", "tests/e2e", "tests/installation"];
 const REGULAR: &str = "`make test`\"]";
-const LONG: &str = "`make test-long`\"]";
+/// The tests of these targets are selected by name.
+const SELECTED: [&str; 2] = ["`make test-extended`\"]", "`make test-long`\"]"];
 
 struct Test {
     name: String,
@@ -53,15 +54,16 @@ fn collect(path: &Path, tests: &mut Vec<Test>) {
 
 fn violations(tests: &[Test]) -> Vec<String> {
     let is_unique = |name: &str| tests.iter().filter(|test| test.name == name).count() == 1;
+    let is_selected = |line: &str| SELECTED.iter().any(|ending| line.ends_with(ending));
     let mut found = Vec::new();
     for test in tests {
         let advice = match &test.ignore {
-            None if test.needs_root => "add #[ignore = \"needs root: `make test`\"]",
-            Some(line) if !line.ends_with(REGULAR) && !line.ends_with(LONG) => {
-                "end the reason with `make test` or `make test-long`"
+            None if test.needs_root => "add #[ignore = \"needs root: `make test-extended`\"]",
+            Some(line) if !line.ends_with(REGULAR) && !is_selected(line) => {
+                "end the reason with `make test`, `make test-extended` or `make test-long`"
             }
-            Some(line) if line.ends_with(LONG) && !is_unique(&test.name) => {
-                "rename it, because long tests are selected by name"
+            Some(line) if is_selected(line) && !is_unique(&test.name) => {
+                "rename it, because its target's tests are selected by name"
             }
             _ => continue,
         };

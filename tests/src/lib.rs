@@ -10,7 +10,8 @@
 //! process  sample              child processes; the sample service
 //! image  debian  binaries      container images; images of real programs; the binaries under test
 //! certificate  http  ledger    test certificates; an HTTP client; a writer that reports each synced write
-//! eventually  leftovers        waits with a deadline; checks that nothing is left on the host
+//! leftovers                    checks that nothing is left on the host
+//! eventually                   waits with a deadline
 //! ```
 //!
 //! Nothing here retries or waits silently. Every wait has a timeout, and every failed request is classified.

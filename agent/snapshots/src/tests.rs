@@ -24,7 +24,7 @@ const UNUSUAL_FILES: &str = r#"
     truncate -s 30M sparse && echo end >> sparse"#;
 
 #[test]
-#[ignore = "needs root and restic: `make test`"]
+#[ignore = "needs root and restic: `make test-extended`"]
 fn restic_checks_and_restores_a_snapshot() -> io::Result<()> {
     let fixture = Fixture::new()?;
     shell(&fixture.volume, UNUSUAL_FILES)?;
@@ -44,7 +44,7 @@ fn restic_checks_and_restores_a_snapshot() -> io::Result<()> {
 }
 
 #[test]
-#[ignore = "needs restic: `make test`"]
+#[ignore = "needs restic: `make test-extended`"]
 fn a_second_snapshot_stores_only_changes_and_pruning_frees_the_first() -> io::Result<()> {
     let fixture = Fixture::new()?;
     let data = noise(1, 12 << 20);
@@ -139,7 +139,7 @@ fn a_snapshot_has_exactly_the_files_at_the_freeze() -> io::Result<()> {
 }
 
 #[test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 fn a_snapshot_on_xfs_has_exactly_the_files_at_the_freeze() -> io::Result<()> {
     check_freezes(&Fixture::on("xfs")?, 30)
 }
@@ -179,7 +179,7 @@ fn check_freezes(fixture: &Fixture, rounds: i64) -> io::Result<()> {
 }
 
 #[test]
-#[ignore = "needs Python: `make test`"]
+#[ignore = "needs Python: `make test-extended`"]
 fn a_write_through_a_memory_map_is_noticed() -> io::Result<()> {
     let fixture = Fixture::new()?;
     fs::write(fixture.volume.join("mapped"), "-")?;
@@ -214,7 +214,7 @@ impl Sink for Remote {
 }
 
 #[test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 fn a_mirror_is_exact_and_its_last_pass_sends_only_changed_blocks() -> io::Result<()> {
     let (fixture, mut random, progress) = (
         Fixture::new()?,
@@ -292,7 +292,7 @@ fn symbolic_links_lead_out_of_neither_a_source_nor_a_draft() -> io::Result<()> {
 
 /// The archive must never be replaced: users' repositories depend on this key derivation and layout.
 #[test]
-#[ignore = "needs root and restic: `make test`"]
+#[ignore = "needs root and restic: `make test-extended`"]
 fn a_repository_of_version_0_3_0_is_restored_and_extended() -> io::Result<()> {
     let fixture = Fixture::new()?;
     let archive = concat!(

@@ -7,7 +7,7 @@ use crate::instance::{Instance, get, until};
 use crate::tasks::{container, id, stopped, task, web};
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn containers_outlive_a_killed_agent_and_are_adopted() {
     let mut instance = Instance::start().await;
     let tasks = vec![
@@ -51,7 +51,7 @@ async fn containers_outlive_a_killed_agent_and_are_adopted() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn containers_outlive_a_killed_containerd() {
     let instance = Instance::start().await;
     let first = task(1, vec![web()]);
@@ -83,7 +83,7 @@ async fn containers_outlive_a_killed_containerd() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn containerd_is_restarted_once_a_working_upgrade_is_installed() {
     let instance = Instance::start().await;
     let old_daemon = instance.containerd_pid();
@@ -110,7 +110,7 @@ async fn containerd_is_restarted_once_a_working_upgrade_is_installed() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_containerd_that_exits_during_startup_is_reported() {
     let mut instance = Instance::start().await;
     instance.kill_agent();
@@ -123,7 +123,7 @@ async fn a_containerd_that_exits_during_startup_is_reported() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn containers_outlive_an_agent_that_cannot_read_their_record() {
     let mut instance = Instance::start().await;
     instance.control_plane.desire(vec![task(1, vec![web()])]);
@@ -155,7 +155,7 @@ async fn containers_outlive_an_agent_that_cannot_read_their_record() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn an_agent_starts_again_though_its_containers_have_large_environments() {
     let mut instance = Instance::start().await;
     instance.control_plane.desire(vec![task(1, vec![web()])]);
@@ -169,7 +169,7 @@ async fn an_agent_starts_again_though_its_containers_have_large_environments() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_task_that_ran_once_is_not_run_again() {
     let instance = Instance::start().await;
     let mut lost = task(1, vec![container("one", "sleep 600")]);
@@ -182,7 +182,7 @@ async fn a_task_that_ran_once_is_not_run_again() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn sets_from_the_past_and_from_strangers_are_refused() {
     let instance = Instance::start().await;
     let running = task(1, vec![container("one", "sleep 600")]);
@@ -209,7 +209,7 @@ async fn sets_from_the_past_and_from_strangers_are_refused() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn nothing_is_left_though_the_pid_of_containerd_is_lost() {
     let instance = Instance::start().await;
     std::fs::remove_file(instance.config.data_dir.join("containerd/pid")).unwrap();

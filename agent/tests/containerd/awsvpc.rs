@@ -14,7 +14,7 @@ const REPEAT: &str = "trap 'exit 143' TERM
     echo \"heard $heard\" > /tmp/index.html; httpd -f -p 81 -h /tmp & wait";
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn containers_of_a_task_share_a_network_that_outlives_agent_containerd_and_each_of_them() {
     let mut instance = Instance::start().await;
     let first = ContainerDefinition {

@@ -30,7 +30,7 @@ fn restart_policy() -> ContainerRestartPolicy {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn an_image_volume_is_writable_and_lasts_as_long_as_its_task() {
     let mut instance = Instance::start().await;
     import_image_with_volume(&instance).await;
@@ -65,7 +65,7 @@ async fn an_image_volume_is_writable_and_lasts_as_long_as_its_task() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn volumes_from_shares_an_image_volume() {
     let instance = Instance::start().await;
     import_image_with_volume(&instance).await;
@@ -86,7 +86,7 @@ async fn volumes_from_shares_an_image_volume() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn an_empty_volume_gets_the_files_of_a_later_container() {
     let instance = Instance::start().await;
     let mut first = container(
@@ -105,7 +105,7 @@ async fn an_empty_volume_gets_the_files_of_a_later_container() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_tmpfs_has_the_same_mode_before_and_after_a_restart() {
     let instance = Instance::start().await;
     let tmpfs = |path: &str, options: &[&str]| Tmpfs {
@@ -132,7 +132,7 @@ async fn a_tmpfs_has_the_same_mode_before_and_after_a_restart() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_container_has_a_process_limit() {
     let instance = Instance::start().await;
     // The file's place depends on the cgroup version.

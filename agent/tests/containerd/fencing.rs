@@ -4,7 +4,7 @@ use crate::instance::{Instance, get, until};
 use crate::tasks::{container, id, task, web};
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_paused_task_resumes_only_if_the_control_plane_knows_it() {
     let instance = Instance::start().await;
     let control_plane = &instance.control_plane;

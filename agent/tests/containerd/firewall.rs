@@ -7,7 +7,7 @@ use crate::instance::{Instance, until};
 use crate::tasks::{container, id, task};
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_closed_input_chain_admits_only_the_task_endpoint() {
     let instance = Instance::start().await;
     let idle = task(1, vec![container("one", "sleep 600")]);

@@ -16,7 +16,7 @@ fn checked(command: &str) -> ContainerDefinition {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_check_may_print_and_a_failed_one_says_what_it_printed() {
     let instance = Instance::start().await;
     instance.control_plane.desire(vec![
@@ -51,7 +51,7 @@ async fn a_check_may_print_and_a_failed_one_says_what_it_printed() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_check_that_times_out_leaves_no_child_to_the_first_process() {
     let instance = Instance::start().await;
     // This first process reaps nothing, so an orphan stays as its zombie.

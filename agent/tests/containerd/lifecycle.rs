@@ -12,7 +12,7 @@ use crate::instance::{Instance, get, until};
 use crate::tasks::{container, health_check, id, port, stopped, task, web};
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_task_runs_is_reached_by_its_port_and_stops_when_asked() {
     let instance = Instance::start().await;
     let desired = task(1, vec![web()]);
@@ -42,7 +42,7 @@ async fn a_task_runs_is_reached_by_its_port_and_stops_when_asked() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_second_agent_with_the_same_name_touches_nothing() {
     let instance = Instance::start().await;
     instance.control_plane.desire(vec![task(1, vec![web()])]);
@@ -68,7 +68,7 @@ async fn a_second_agent_with_the_same_name_touches_nothing() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_task_says_why_it_stopped() {
     let instance = Instance::start().await;
     let own = |change: fn(&mut ContainerDefinition)| {
@@ -137,7 +137,7 @@ async fn a_task_says_why_it_stopped() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_container_gets_what_its_definition_says() {
     let instance = Instance::start().await;
     let script = "echo $FROM_IMAGE $OWN; id -u; id -g; cat /sys/fs/cgroup/memory/memory.limit_in_bytes \
@@ -179,7 +179,7 @@ async fn a_container_gets_what_its_definition_says() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_container_that_does_not_listen_is_killed() {
     let instance = Instance::start().await;
     let mut deaf = container("deaf", "trap '' TERM; while true; do sleep 1; done");
@@ -195,7 +195,7 @@ async fn a_container_that_does_not_listen_is_killed() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_health_check_decides_on_the_task_s_health() {
     let instance = Instance::start().await;
     let mut healthy = container("one", "sleep 600");
@@ -217,7 +217,7 @@ async fn a_health_check_decides_on_the_task_s_health() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_log_is_read_from_its_tail_and_followed_to_its_end() {
     let instance = Instance::start().await;
     let script =
@@ -260,7 +260,7 @@ async fn a_log_is_read_from_its_tail_and_followed_to_its_end() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn the_log_of_a_crashed_task_can_be_read_after_the_task_has_left() {
     let mut instance = Instance::start().await;
     let crashing = container("one", "echo why; exit 3");
@@ -292,7 +292,7 @@ async fn the_log_of_a_crashed_task_can_be_read_after_the_task_has_left() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn more_tasks_than_fit_into_four_mebibytes_are_taken_in() {
     let instance = Instance::start().await;
     let large = |number| {
@@ -325,7 +325,7 @@ fn own_address() -> String {
 
 /// With `br_netfilter`, a container's packets return through the bridge port that they came from (hairpinning).
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_container_reaches_itself_by_its_host_port_with_packets_that_fit_the_way_out() {
     let instance = Instance::start().await;
     let gateway = instance.config.subnet.unwrap().to_string();
@@ -353,7 +353,7 @@ async fn a_container_reaches_itself_by_its_host_port_with_packets_that_fit_the_w
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_container_outlives_its_log_writer_and_gets_another_one() {
     let instance = Instance::start().await;
     let talks = container("one", "while echo line; do usleep 50000; done");

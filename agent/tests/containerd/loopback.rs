@@ -7,7 +7,7 @@ use crate::instance::{Instance, get, until};
 use crate::tasks::{container, id, task, web};
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_container_does_not_reach_what_listens_on_the_machines_loopback() {
     let instance = Instance::start().await;
     let attacker = container("one", "sleep 600");

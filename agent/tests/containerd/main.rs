@@ -1,6 +1,6 @@
 //! The agent on a real containerd, with real containers, as a process that can be killed.
 //!
-//! Needs root, containerd, runc, nft and a static busybox (`tests/setup.sh run test`).
+//! Needs root, containerd, runc, nft and a static busybox (`tests/setup.sh run test extended`).
 //! A test that lacks one fails and says so. `oci_runtimes` also needs crun.
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]

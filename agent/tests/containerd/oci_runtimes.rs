@@ -75,7 +75,7 @@ async fn stop_all(instance: Instance, tasks: &[DesiredTask]) {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_crun_that_fails_is_tried_once_and_running_containers_keep_their_runtime() {
     let (mut instance, mut tasks) = (Instance::start().await, Vec::new());
     assert_eq!(start(&instance, &mut tasks).await, "crun");
@@ -96,7 +96,7 @@ async fn a_crun_that_fails_is_tried_once_and_running_containers_keep_their_runti
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_wrong_command_has_the_message_of_runc_and_does_not_disable_crun() {
     let (instance, mut tasks) = (Instance::start().await, Vec::new());
     let mut wrong = container("app", "");

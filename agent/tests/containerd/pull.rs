@@ -10,7 +10,7 @@ use crate::registry::{CREDENTIALS, Registry};
 use crate::tasks::{container, id, task};
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn an_image_is_pulled_once_with_a_token_for_all_tasks_that_want_it() {
     let directory = tempfile::tempdir().unwrap();
     let archive = directory.path().join("remote.tar");
@@ -38,7 +38,7 @@ async fn an_image_is_pulled_once_with_a_token_for_all_tasks_that_want_it() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_registry_may_fail_twice_and_each_task_runs_what_was_pushed_before_it() {
     let directory = tempfile::tempdir().unwrap();
     let archive = |name: &str| {
@@ -84,7 +84,7 @@ async fn a_registry_may_fail_twice_and_each_task_runs_what_was_pushed_before_it(
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_cached_image_costs_no_download_and_is_never_silently_out_of_date() {
     let directory = tempfile::tempdir().unwrap();
     let archive = directory.path().join("remote.tar");
@@ -129,7 +129,7 @@ async fn a_cached_image_costs_no_download_and_is_never_silently_out_of_date() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn images_that_share_an_absent_layer_are_pulled_at_the_same_time() {
     let directory = tempfile::tempdir().unwrap();
     let archive = directory.path().join("remote.tar");
@@ -163,7 +163,7 @@ async fn images_that_share_an_absent_layer_are_pulled_at_the_same_time() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn wrong_credentials_are_the_reason_that_is_given() {
     let directory = tempfile::tempdir().unwrap();
     let archive = directory.path().join("remote.tar");
@@ -183,7 +183,7 @@ async fn wrong_credentials_are_the_reason_that_is_given() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn registries_may_do_without_a_trusted_certificate_on_loopback_and_where_it_is_meant() {
     let directory = tempfile::tempdir().unwrap();
     let archive = directory.path().join("remote.tar");
@@ -228,7 +228,7 @@ async fn registries_may_do_without_a_trusted_certificate_on_loopback_and_where_i
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn what_docker_saved_runs_once_it_is_imported() {
     let instance = Instance::start().await;
     let directory = tempfile::tempdir().unwrap();

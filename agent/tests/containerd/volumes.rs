@@ -44,7 +44,7 @@ pub(crate) async fn run(instance: &Instance, desired: DesiredTask) -> Vec<Option
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_shared_volume_outlives_its_task_and_the_others_do_not() {
     let instance = Instance::start().await;
     let volumes = instance.config.data_dir.join("volumes");
@@ -93,7 +93,7 @@ async fn a_shared_volume_outlives_its_task_and_the_others_do_not() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_non_root_user_can_write_to_an_ebs_volume_but_not_to_another_new_one() {
     let instance = Instance::start().await;
     let mut one = container("one", "touch /ebs/a && ! touch /scratch/a");
@@ -112,7 +112,7 @@ async fn a_non_root_user_can_write_to_an_ebs_volume_but_not_to_another_new_one()
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn containers_wait_for_each_other_and_share_volumes() {
     let instance = Instance::start().await;
     let mut migration = container("migration", "sleep 0.2; echo done > /shared/state");
@@ -174,7 +174,7 @@ async fn printed(
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_container_has_the_advanced_parameters_of_its_definition() {
     let instance = Instance::start().await;
     let change = |desired: &mut DesiredTask| {
@@ -227,7 +227,7 @@ async fn a_container_has_the_advanced_parameters_of_its_definition() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn the_init_process_forwards_sigterm() {
     let instance = Instance::start().await;
     let with_init = |desired: &mut DesiredTask| {
@@ -245,7 +245,7 @@ async fn the_init_process_forwards_sigterm() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn ports_are_checked_without_a_program_in_the_image() {
     let instance = Instance::start().await;
     let checked = |number, command: &[&str]| {
@@ -283,7 +283,7 @@ async fn ports_are_checked_without_a_program_in_the_image() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_task_finds_a_service_by_its_name() {
     let instance = Instance::start().await;
     let mut served = task(1, vec![web()]);
@@ -300,7 +300,7 @@ async fn a_task_finds_a_service_by_its_name() {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_container_starts_again_in_place_with_its_files() {
     let instance = Instance::start().await;
     let mut one = container(

@@ -37,7 +37,7 @@ fn host_of(hosts: &Hosts, task: &Value) -> anyhow::Result<usize> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_bind_mounted_database_survives_a_stalled_agent_and_stays_on_its_host()
 -> anyhow::Result<()> {
     let mut hosts = cluster(3, &[1, 2]).await?;
@@ -93,7 +93,7 @@ async fn a_bind_mounted_database_survives_a_stalled_agent_and_stays_on_its_host(
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_cloned_host_is_rejected_and_both_addresses_are_named() -> anyhow::Result<()> {
     let hosts = cluster(3, &[1]).await?;
     apply(&hosts, &database("data"))?;
@@ -152,7 +152,7 @@ async fn a_cloned_host_is_rejected_and_both_addresses_are_named() -> anyhow::Res
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_database_waits_instead_of_starting_empty_after_the_servers_are_restored()
 -> anyhow::Result<()> {
     let mut hosts = cluster(2, &[1]).await?;

@@ -6,7 +6,7 @@ use roadstead_tests::Hosts;
 use super::{ctl, until_told};
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn tasks_that_fill_the_disk_are_evicted_and_named() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(1)?;
     hosts[0].share_one_disk(2048)?;
@@ -28,7 +28,7 @@ async fn tasks_that_fill_the_disk_are_evicted_and_named() -> anyhow::Result<()> 
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_filling_disk_names_the_space_of_deleted_volumes() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(1)?;
     hosts[0].share_one_disk(2048)?;

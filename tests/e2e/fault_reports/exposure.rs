@@ -38,7 +38,7 @@ fn host_port(hosts: &Hosts, service: &str) -> anyhow::Result<u16> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn only_the_cluster_reaches_a_host_port_that_exists_for_a_load_balancer() -> anyhow::Result<()>
 {
     let hosts = cluster(3, &[1]).await?;
@@ -65,7 +65,7 @@ async fn only_the_cluster_reaches_a_host_port_that_exists_for_a_load_balancer() 
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn the_security_groups_of_a_load_balancer_choose_its_clients() -> anyhow::Result<()> {
     let hosts = cluster(3, &[]).await?;
     let (binary, socket) = (

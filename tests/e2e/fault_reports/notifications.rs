@@ -86,7 +86,7 @@ impl Webhook {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_failed_job_and_a_failed_backup_are_notified() -> anyhow::Result<()> {
     let hosts = cluster(1, &[0]).await?;
     let mut webhook = Webhook::add(&hosts).await?;

@@ -11,7 +11,7 @@ fn release(environment: &Value) -> Value {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_release_that_serves_and_then_crashes_is_rolled_back() -> anyhow::Result<()> {
     let hosts = cluster(1, &[0]).await?;
     apply(&hosts, &release(&json!({})))?;

@@ -70,7 +70,7 @@ fn import(
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_certificate_serves_on_every_load_balancer_and_is_replaced_without_the_leader()
 -> anyhow::Result<()> {
     const BALANCERS: [usize; 2] = [1, 2];

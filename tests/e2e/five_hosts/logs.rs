@@ -14,7 +14,7 @@ use super::story::{AGENT, DEADLINE, SERVERS};
 const LINE: &str = "v1 serves on port 8080";
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_log_outlives_its_host_and_one_of_the_servers() -> anyhow::Result<()> {
     let mut hosts = Hosts::five().await?;
     let client = hosts.client()?;

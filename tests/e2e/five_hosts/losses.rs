@@ -109,7 +109,7 @@ async fn a_host_that_is_cut_off_is_replaced_and_its_surplus_stops_when_it_is_bac
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn the_loss_of_the_leaders_host_restarts_nothing() -> anyhow::Result<()> {
     const TASKS: i32 = 4;
     let mut hosts = Hosts::five().await?;

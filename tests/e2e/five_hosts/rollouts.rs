@@ -38,7 +38,7 @@ async fn rollouts_over_two_agents_lose_no_request_and_spread_the_tasks() -> anyh
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_rollout_survives_the_death_of_each_part() -> anyhow::Result<()> {
     let (mut hosts, client, load) = under_load().await?;
 

@@ -23,7 +23,7 @@ async fn three() -> anyhow::Result<(Hosts, Client)> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_server_that_is_cut_off_refuses_and_catches_up() -> anyhow::Result<()> {
     let (mut hosts, client) = three().await?;
     // Listing is a linearizable read, so it needs a quorum just as a write does.
@@ -55,7 +55,7 @@ async fn a_server_that_is_cut_off_refuses_and_catches_up() -> anyhow::Result<()>
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn the_leader_is_removed_from_the_host_of_another_server() -> anyhow::Result<()> {
     let (mut hosts, client) = three().await?;
     let leader = hosts.leader().await?;
@@ -78,7 +78,7 @@ async fn the_leader_is_removed_from_the_host_of_another_server() -> anyhow::Resu
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn who_joined_the_first_server_goes_on_and_starts_again_without_it() -> anyhow::Result<()> {
     const FIRST: usize = 0;
     let mut hosts = Hosts::new(4)?;
@@ -106,7 +106,7 @@ async fn who_joined_the_first_server_goes_on_and_starts_again_without_it() -> an
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_new_server_that_nobody_reaches_gets_no_vote() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(2)?;
     hosts.start_control_plane(&[0]).await?;
@@ -134,7 +134,7 @@ async fn a_new_server_that_nobody_reaches_gets_no_vote() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn an_entry_that_takes_longer_than_a_heartbeat_arrives() -> anyhow::Result<()> {
     let (mut hosts, client) = three().await?;
     for server in SERVERS {
@@ -161,7 +161,7 @@ async fn write_on(client: &Client, what: &str) -> anyhow::Result<usize> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_follower_that_comes_back_deposes_nobody() -> anyhow::Result<()> {
     let (mut hosts, client) = three().await?;
     let leader = hosts.leader().await?;
@@ -193,7 +193,7 @@ async fn a_follower_that_comes_back_deposes_nobody() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_leader_that_stalls_keeps_its_term_and_a_frozen_one_is_replaced() -> anyhow::Result<()> {
     /// Three election timeouts.
     const STALL: Duration = Duration::from_millis(900);
@@ -278,7 +278,7 @@ async fn a_server_whose_disk_is_full_steps_aside_and_comes_back() -> anyhow::Res
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn servers_whose_disks_are_slower_than_a_vote_elect_a_leader() -> anyhow::Result<()> {
     let (mut hosts, client) = three().await?;
     let leader = hosts.leader().await?;
@@ -300,7 +300,7 @@ async fn servers_whose_disks_are_slower_than_a_vote_elect_a_leader() -> anyhow::
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_follower_with_a_slow_disk_holds_up_nobody() -> anyhow::Result<()> {
     let (mut hosts, client) = three().await?;
     let leader = hosts.leader().await?;

@@ -8,7 +8,7 @@ use roadstead_tests::web::{WEB, Web};
 use super::story::SERVERS;
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_container_is_reached_by_way_of_every_server() -> anyhow::Result<()> {
     let mut hosts = Hosts::five().await?;
     let client = hosts.client()?;

@@ -33,7 +33,7 @@ async fn asked_once(alone: &Alone) -> anyhow::Result<TcpStream> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn what_lasts_goes_on_after_stop_timeout_and_ends_in_order() -> anyhow::Result<()> {
     let settings = "stop_timeout = \"1s\"\nhandover_timeout = \"60s\"";
     let (mut alone, mut lasting) = LongLivedStreams::start("rs-handover-lasts", settings).await?;
@@ -54,7 +54,7 @@ async fn what_lasts_goes_on_after_stop_timeout_and_ends_in_order() -> anyhow::Re
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn what_lasts_longer_than_handover_timeout_is_cut() -> anyhow::Result<()> {
     let settings = "handover_timeout = \"1s\"";
     let (mut alone, lasting) = LongLivedStreams::start("rs-handover-cut", settings).await?;
@@ -89,19 +89,19 @@ async fn stops(name: &str, both: bool) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn who_stops_both_waits_for_neither_longer_than_stop_timeout() -> anyhow::Result<()> {
     stops("rs-handover-both", true).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_predecessor_does_not_outlast_a_successor_that_is_stopped() -> anyhow::Result<()> {
     stops("rs-handover-alone", false).await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_log_that_is_moved_away_is_opened_anew_by_both() -> anyhow::Result<()> {
     let settings = |log: &Path| format!("access_log = \"{}\"", log.display());
     let folder = tempfile::tempdir()?;

@@ -53,7 +53,7 @@ async fn have_stopped(client: &Client, number: usize) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn only_the_task_with_a_tunnel_in_the_predecessor_waits_for_its_end() -> anyhow::Result<()> {
     // After this timeout, the predecessor reports which targets it still uses.
     let mut cluster = Cluster::start_with(&["--stop-timeout", "1s"]).await?;

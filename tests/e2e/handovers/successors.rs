@@ -17,7 +17,7 @@ use super::loads::{answered, loads, loads_in_tls, without_loss};
 const UNANSWERED: &str = "health_check = { path = \"/slow\" }";
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_request_that_began_before_is_answered_by_the_old_process() -> anyhow::Result<()> {
     let mut alone = Alone::start("rs-handover-slow").await?;
     let slow = alone.url.path("/slow");
@@ -38,7 +38,7 @@ async fn a_request_that_began_before_is_answered_by_the_old_process() -> anyhow:
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn the_number_of_workers_may_change() -> anyhow::Result<()> {
     let mut alone = Alone::start("rs-handover-workers").await?;
     let loads = loads(&alone.url)?;
@@ -90,19 +90,19 @@ key = "{}"
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn https_loses_no_request() -> anyhow::Result<()> {
     hands_over_in_tls("rs-handover-https", "http/1.1").await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn http2_loses_no_request() -> anyhow::Result<()> {
     hands_over_in_tls("rs-handover-http2", "h2").await
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_successor_that_cannot_start_leaves_the_old_one_serving() -> anyhow::Result<()> {
     let mut alone = Alone::start("rs-handover-failed").await?;
     let loads = loads(&alone.url)?;
@@ -165,7 +165,7 @@ async fn the_program_that_is_there_now_is_started_and_given_up_when_it_is_not_re
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn stopping_in_the_middle_of_a_handover_stops_both() -> anyhow::Result<()> {
     let mut alone = Alone::start_with("rs-handover-stopped", "", UNANSWERED).await?;
     alone.balancer.begin_handover()?;
@@ -184,7 +184,7 @@ async fn stopping_in_the_middle_of_a_handover_stops_both() -> anyhow::Result<()>
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn an_order_that_comes_during_a_handover_is_for_the_successor() -> anyhow::Result<()> {
     let mut alone = Alone::start_with("rs-handover-twice", "", UNANSWERED).await?;
     alone.balancer.begin_handover()?;
@@ -200,7 +200,7 @@ async fn an_order_that_comes_during_a_handover_is_for_the_successor() -> anyhow:
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_successor_that_dies_leaves_nobody_who_seems_to_serve() -> anyhow::Result<()> {
     let mut alone = Alone::start("rs-handover-died").await?;
     let slow = alone.url.path("/slow");

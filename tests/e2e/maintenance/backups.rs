@@ -99,7 +99,7 @@ async fn hosts_find_a_server_that_is_restored_at_another_address() -> anyhow::Re
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_restore_lists_the_tasks_of_a_host_that_has_joined_after_the_backup() -> anyhow::Result<()>
 {
     const SERVER: usize = 0;
@@ -161,7 +161,7 @@ async fn rotate_the_sealing_key_without(hosts: &mut Hosts, down: usize) -> anyho
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_survivor_says_what_may_be_lost_and_goes_on_alone() -> anyhow::Result<()> {
     let mut hosts = Hosts::five().await?;
     let load = under_load(&hosts).await?;

@@ -96,7 +96,7 @@ async fn certificates_and_the_authority_renew_themselves_under_load() -> anyhow:
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_cluster_that_was_off_until_all_had_expired_comes_back_by_one_command()
 -> anyhow::Result<()> {
     let mut hosts = five(&["--certificate-lifetime", "15s"]).await?;
@@ -120,7 +120,7 @@ async fn a_cluster_that_was_off_until_all_had_expired_comes_back_by_one_command(
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn an_authority_is_rotated_by_hand_and_a_revoked_host_is_out_at_once() -> anyhow::Result<()> {
     let mut hosts = five(&[]).await?;
     let load = under_load(&hosts).await?;
@@ -157,7 +157,7 @@ async fn an_authority_is_rotated_by_hand_and_a_revoked_host_is_out_at_once() -> 
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_role_that_reconnects_during_a_rotation_renews_at_once() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(1)?;
     hosts.start_control_plane(&[0]).await?;

@@ -3,7 +3,7 @@
 use roadstead_tests::script::run_with_faults;
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn a_copy_of_a_server_never_acts_as_the_original() -> anyhow::Result<()> {
     run_with_faults("maintenance/copies", 1, &[], tempfile::tempdir()?.path()).await
 }

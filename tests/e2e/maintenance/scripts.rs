@@ -23,7 +23,7 @@ async fn run(script: &str) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn people_have_roles_log_in_and_are_audited() -> anyhow::Result<()> {
     run("people.py").await
 }

@@ -40,18 +40,14 @@ fn programs(hosts: &mut Hosts, roles: &[(usize, Role)]) -> anyhow::Result<Vec<Pa
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()> {
     Process::expect_handovers()?;
     let mut hosts = start_roles(&binaries::ctl()).await?;
     let load = under_load(&hosts).await?;
     let (before, installed) = (tasks(&hosts[0])?, programs(&mut hosts, &ROLES)?);
-    let [new, broken] = ["new", "broken"].map(|name| hosts[0].data_directory(name));
-    hosts[0].shell(&format!(
-        "strip -o {} {}",
-        new.display(),
-        binaries::ctl().display()
-    ))?;
+    let new = stripped(&hosts[0], &binaries::ctl())?;
+    let broken = hosts[0].data_directory("broken");
     fs::write(&broken, "#!/bin/sh\n[ \"$1\" = format ] && echo 999\n")?;
     fs::set_permissions(&broken, fs::Permissions::from_mode(0o755))?;
     let upgrade = |binary: &Path, max_wait: u32| {
@@ -128,15 +124,16 @@ async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()>
     hosts.finish().await
 }
 
+/// Returns a copy of a binary without its symbols, which would make the transfer take much longer.
+fn stripped(host: &Host, binary: &Path) -> anyhow::Result<PathBuf> {
+    let copy = host.data_directory("stripped");
+    host.shell(&format!("strip -o {} {}", copy.display(), binary.display()))?;
+    Ok(copy)
+}
+
 /// Runs `ctl upgrade`, and checks that every role then runs `binary` and that no task was replaced.
 async fn upgrade_all_roles(hosts: &mut Hosts, binary: &Path) -> anyhow::Result<()> {
-    // Debug information would make the transfer take much longer.
-    let stripped = hosts[0].data_directory("stripped");
-    hosts[0].shell(&format!(
-        "strip -o {} {}",
-        stripped.display(),
-        binary.display()
-    ))?;
+    let stripped = stripped(&hosts[0], binary)?;
     until_healthy(&hosts[0], ROLES.len()).await?;
     let before = tasks(&hosts[0])?;
 
@@ -262,8 +259,19 @@ async fn an_unsupported_release_is_not_upgraded_and_keeps_serving() -> anyhow::R
     let mut hosts = start_roles(&old).await?;
     let load = under_load(&hosts).await?;
 
+    // The old client has no check of its own, so the new binary must fail its trial.
+    let new = stripped(&hosts[0], &binaries::ctl())?;
+    let upgrade = format!("upgrade --binary {}", new.display());
+    until_healthy(&hosts[0], ROLES.len()).await?;
+    refused(&hosts[0], &format!("{upgrade} --timeout 20s"))?;
+    let mut logs = String::new();
+    for host in SERVERS {
+        logs += &fs::read_to_string(hosts.host(host).role(Role::Server)?.log())?;
+    }
+    assert!(logs.contains("run `ctl upgrade --to 0.5.0` first"));
+    until_healthy(&hosts[0], ROLES.len()).await?;
+
     hosts.host(1).program = binaries::ctl();
-    let upgrade = format!("upgrade --binary {}", binaries::ctl().display());
     let error = refused(&hosts[1], &upgrade)?;
     assert!(error.contains(FIRST_STEP), "{error}");
 
@@ -303,7 +311,8 @@ async fn roles_of_an_unsupported_release_are_rejected_and_keep_serving() -> anyh
     for (host, role) in [(3, Role::Agent), (0, Role::LoadBalancer)] {
         let log = hosts.host(host).role(role)?.log().to_owned();
         eventually(DEADLINE, "the rejection", async || {
-            Ok(fs::read_to_string(&log)?.contains(FIRST_STEP).then_some(()))
+            let log = fs::read_to_string(&log)?;
+            Ok(log.contains("install 0.5.0 or later").then_some(()))
         })
         .await?;
     }

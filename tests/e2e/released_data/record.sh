@@ -4,7 +4,7 @@
 #
 #   record.sh CTL
 #
-# It needs `tests/setup.sh run test`. The roles run in namespaces of their own, with no route out.
+# It needs `tests/setup.sh run test extended`. The roles run in namespaces of their own, with no route out.
 set -euo pipefail
 if [ $# -ne 1 ]; then
     echo "usage: $0 CTL" >&2

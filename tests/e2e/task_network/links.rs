@@ -36,7 +36,7 @@ async fn carries_full_packets(shop: &Shop) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root: `make test-extended`"]
 async fn hosts_find_a_way_or_say_why_there_is_none() -> anyhow::Result<()> {
     let (shop, through_web) = two_services().await?;
     let web = shop.address("web").await?;

@@ -101,7 +101,7 @@ fn a_failure_at_any_step_of_a_snapshot_or_a_prune_leaves_other_snapshots_usable(
 }
 
 #[test]
-#[ignore = "needs restic: `make test`"]
+#[ignore = "needs restic: `make test-extended`"]
 fn the_next_snapshot_repairs_a_damaged_truncated_or_deleted_pack() -> io::Result<()> {
     let faults: [fn(PathBuf) -> io::Result<()>; 3] = [
         flip_bit,

@@ -46,7 +46,7 @@ fn damaged_layers_do_not_panic() {
 }
 
 #[test]
-#[ignore = "needs rpm: `make test`"]
+#[ignore = "needs rpm: `make test-extended`"]
 fn damaged_databases_do_not_panic() {
     survives(STATUS.1, |bytes| {
         scan(&[layer(&[DEBIAN, (STATUS.0, bytes)])])
@@ -78,7 +78,7 @@ fn damaged_advisories_and_versions_do_not_panic() {
 
 /// The first byte says whether the rest is a layer, or which package database it is.
 #[test]
-#[ignore = "needs rpm: `make test`"]
+#[ignore = "needs rpm: `make test-extended`"]
 fn fuzz_image_layers() {
     let apk = ("lib/apk/db/installed", &b"P:a\nV:1.0-r1\no:b\n\n"[..]);
     let links = [("lib -> usr/lib", &b""[..]), ("etc/.wh.a => b", b"")];

@@ -71,7 +71,7 @@ pub(super) static DATABASES: LazyLock<Databases> = LazyLock::new(|| {
 });
 
 #[test]
-#[ignore = "needs rpm: `make test`"]
+#[ignore = "needs rpm: `make test-extended`"]
 fn rpm_agrees_about_its_databases() {
     let Databases {
         sqlite,
@@ -93,7 +93,7 @@ fn rpm_agrees_about_its_databases() {
 }
 
 #[test]
-#[ignore = "needs rpm: `make test`"]
+#[ignore = "needs rpm: `make test-extended`"]
 fn the_write_ahead_log_counts_as_far_as_it_is_committed() {
     let Databases { sqlite, log, .. } = &*DATABASES;
     let count = |log| packages(&[layer(&[ROCKY, (SQLITE, sqlite), (LOG, log)])]).len();

@@ -35,7 +35,7 @@ fn dpkg_agrees_with_our_order() {
 }
 
 #[test]
-#[ignore = "needs rpm: `make test`"]
+#[ignore = "needs rpm: `make test-extended`"]
 fn rpm_agrees_with_our_order() {
     let pairs = neighbours(Format::Rpm, "([01]:)?[1a][019aZ._+~^]{0,4}-[01a.~^]{1,2}");
     let questions: String = pairs

@@ -125,7 +125,7 @@ fn reference(fixture: &Fixture) -> Value {
 }
 
 #[test]
-#[ignore = "needs Docker Compose: `make test`"]
+#[ignore = "needs Docker Compose: `make test-extended`"]
 fn generated_projects_load_as_in_docker_compose() {
     let mut fixture = Fixture::new(&[
         (
