@@ -70,6 +70,9 @@ pub struct Config {
     /// A client's connection that is unused for this long frees its buffers until it is used again. Default 100 ms;
     /// only tests need another value.
     pub park_after: Duration,
+    /// A request that fails after this long at a target may have crashed it. A target that merely closed an idle connection
+    /// fails sooner. Default 100 ms; only tests need another value.
+    pub crash_suspect_after: Duration,
     /// The timeout for connecting to a target, including any TLS handshake. Default 10 s, as in ALB.
     pub connect_timeout: Duration,
     /// A forwarded request gets 504 after this long without traffic in either direction. Default 60 s, like ALB's idle
@@ -110,6 +113,7 @@ impl Default for Config {
             min_client_rate: 240,
             client_timeout: Duration::from_secs(60),
             park_after: Duration::from_millis(100),
+            crash_suspect_after: Duration::from_millis(100),
             connect_timeout: Duration::from_secs(10),
             target_timeout: Duration::from_secs(60),
             tcp_timeout: Duration::from_secs(350),

@@ -21,7 +21,7 @@ volumes: {data: {}}
 
 /// Returns the hosts, the leader and a follower.
 async fn start() -> anyhow::Result<(Hosts, usize, usize)> {
-    let mut hosts = Hosts::new(4)?;
+    let mut hosts = Hosts::new(4)?.tolerating_stalls();
     hosts.start_control_plane(&[0, 1, 2]).await?;
     hosts.start_agent(AGENT).await?;
 

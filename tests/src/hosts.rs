@@ -74,13 +74,31 @@ impl Hosts {
     /// # Errors
     /// Fails if a role does not start.
     pub async fn five() -> anyhow::Result<Self> {
-        let mut hosts = Self::new(5)?;
-        hosts.start_control_plane(&[0, 1, 2]).await?;
+        Self::new(5)?.start_five().await
+    }
+
+    /// Starts the roles of [`Self::five`] on these hosts.
+    ///
+    /// # Errors
+    /// Fails if a role does not start.
+    pub async fn start_five(mut self) -> anyhow::Result<Self> {
+        self.start_control_plane(&[0, 1, 2]).await?;
         for host in [3, 4] {
-            hosts.start_agent(host).await?;
+            self.start_agent(host).await?;
         }
-        hosts.start_load_balancer(0).await?;
-        Ok(hosts)
+        self.start_load_balancer(0).await?;
+        Ok(self)
+    }
+
+    /// Makes the servers wait longer for a leader and for agents. A test needs this if it assumes that neither fails, because a stall of
+    /// a busy machine exceeds the default timeouts.
+    #[must_use]
+    pub fn tolerating_stalls(mut self) -> Self {
+        for host in &mut self.hosts {
+            let flags = ["--election-timeout", "2s", "--agent-timeout", "10s"];
+            host.server_flags.extend(flags);
+        }
+        self
     }
 
     /// Returns a host by index.

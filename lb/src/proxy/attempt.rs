@@ -162,8 +162,9 @@ async fn send_http1(
         Ok(Err(failure)) => {
             debug!(target = %target.address(), error = &failure.error as &dyn std::error::Error, "no answer");
             let repeatable = outgoing.is_replayable() && !failure.answered;
+            let is_suspect = sent_at.elapsed() >= client.shared.config.crash_suspect_after;
             let can_advance_step =
-                !failure.sent || (repeatable && tried.may_repeat(target, sent_at));
+                !failure.sent || (repeatable && tried.may_repeat(target, is_suspect));
             let why = Failure::from_error(&failure.error);
             if !can_advance_step {
                 return Err(fail(ticket, why));
@@ -222,8 +223,9 @@ async fn send_http2(
                 return Err(Refusal::BadRequest("the request's body is incomplete"));
             }
             let repeatable = outgoing.is_replayable() && !failure.answered;
+            let is_suspect = sent_at.elapsed() >= client.shared.config.crash_suspect_after;
             let can_advance_step =
-                failure.untouched || (repeatable && tried.may_repeat(target, sent_at));
+                failure.untouched || (repeatable && tried.may_repeat(target, is_suspect));
             if !can_advance_step {
                 return Err(fail(ticket, Failure::Closed));
             }

@@ -13,10 +13,6 @@ const MAX_ATTEMPTS: usize = 8;
 /// How long a queued request waits before retrying an unreachable target.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// A request that fails after this long at a target may have crashed it. A target that merely closed an idle connection
-/// fails sooner.
-const CRASH_SUSPECT_THRESHOLD: Duration = Duration::from_millis(100);
-
 /// The failed attempts of one request.
 #[derive(Debug, Default)]
 pub(super) struct RetryState {
@@ -36,7 +32,7 @@ pub(super) struct RetryState {
     pub(super) declined: bool,
     /// The target that may have processed the request without responding.
     sent_to: Option<Arc<Target>>,
-    /// The request spent at least `CRASH_SUSPECT_THRESHOLD` at that target.
+    /// The request spent at least `Config::crash_suspect_after` at that target.
     may_be_deadly: bool,
     failure: Option<Failure>,
 }
@@ -56,9 +52,9 @@ impl RetryState {
 
     /// Records that `target` may have processed the request without responding, and returns whether a retry is allowed.
     /// Only one is, so that a request that crashes targets cannot reach them all.
-    pub(super) fn may_repeat(&mut self, target: &Arc<Target>, sent: Instant) -> bool {
+    pub(super) fn may_repeat(&mut self, target: &Arc<Target>, may_be_deadly: bool) -> bool {
         let is_first = self.sent_to.is_none();
-        self.may_be_deadly = sent.elapsed() >= CRASH_SUSPECT_THRESHOLD;
+        self.may_be_deadly = may_be_deadly;
         self.sent_to = Some(Arc::clone(target));
         is_first
     }

@@ -1,12 +1,12 @@
 //! Tests how client connections are kept alive and closed.
 
 use std::io::ErrorKind;
-use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::harness::{
-    Backend, Connection, Lb, body_of, free_address, get, request, target, text, within,
+    Backend, Connection, Lb, SHORT_TIMEOUT, body_of, free_address, get, request, target, text,
+    within,
 };
 
 /// Reads until the load balancer closes; fails if it resets the connection.
@@ -89,7 +89,7 @@ async fn requests_wait_behind_bodies_of_either_framing() {
 /// Starts a load balancer that responds without a target and has a short client timeout.
 async fn answering_itself() -> Lb {
     let change = |config: &mut roadstead_lb::Config| {
-        config.client_timeout = Duration::from_millis(500);
+        config.client_timeout = 2 * SHORT_TIMEOUT;
     };
     let mut lb = Lb::start_with(&[], change).await;
     lb.answer_itself().await;

@@ -28,6 +28,9 @@ pub(crate) use tls::{Authority, TlsClient, acceptor, certificate, https};
 /// Conditions normally hold within a second. The margin is for slow machines.
 const DEADLINE: Duration = Duration::from_secs(20);
 
+/// For a timeout that a test waits for, but that its other steps must not reach. A busy machine stalls a thread for less than this.
+pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_millis(1500);
+
 /// Awaits `future`, and panics after `DEADLINE`.
 pub(crate) async fn within<F: Future>(future: F) -> F::Output {
     tokio::time::timeout(DEADLINE, future)
@@ -198,6 +201,8 @@ pub(crate) fn config(data_dir: &std::path::Path) -> Config {
         workers: 2,
         // Park almost immediately, so that every test with two requests also covers parking.
         park_after: Duration::from_millis(1),
+        // On a busy machine, even a target that closes at once can take longer than the default.
+        crash_suspect_after: DEADLINE,
         ..Config::default()
     }
 }

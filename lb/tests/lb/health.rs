@@ -1,6 +1,5 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering::SeqCst};
-use std::time::Duration;
 
 use hyper::Request;
 use hyper::body::Incoming;
@@ -72,7 +71,11 @@ async fn a_new_target_is_healthy_as_soon_as_it_listens() {
     let address = free_address();
     let mut lb = Lb::start(&[]).await;
     lb.change(|table| {
-        table.target_groups[0].health_check = check("/");
+        // The test would time out if the load balancer waited for this interval.
+        table.target_groups[0].health_check = check("/").map(|check| lb::HealthCheck {
+            interval_seconds: 300,
+            ..check
+        });
         table.target_groups[0].targets = vec![target("late", address)];
     });
     lb.until(|report| {
@@ -82,7 +85,6 @@ async fn a_new_target_is_healthy_as_soon_as_it_listens() {
             .any(|target| target.reason == "Elb.InitialHealthChecking")
     })
     .await;
-    let begun = std::time::Instant::now();
     let listener = TcpListener::bind(address).await.unwrap();
     tokio::spawn(async move {
         use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -94,10 +96,6 @@ async fn a_new_target_is_healthy_as_soon_as_it_listens() {
         }
     });
     lb.until_state("late", "healthy").await;
-    assert!(
-        begun.elapsed() < Duration::from_millis(900),
-        "it waited for the interval"
-    );
 }
 
 #[tokio::test]

@@ -14,8 +14,8 @@ use tokio::task::JoinSet;
 
 use crate::harness::frames::{PREFACE, SETTINGS, frame};
 use crate::harness::{
-    Backend, Http2, Lb, TlsClient, certificate, draining, free_address, http2, https, listener,
-    request, target, text, within,
+    Backend, Http2, Lb, SHORT_TIMEOUT, TlsClient, certificate, draining, free_address, http2,
+    https, listener, request, target, text, within,
 };
 
 const LONG: Duration = Duration::from_secs(300);
@@ -223,7 +223,7 @@ async fn at_the_deadline_an_answer_that_nobody_reads_is_cut_and_the_connection_s
 async fn each_request_has_its_own_clock() {
     let (backend, _arrivals, _release) = slow().await;
     let change = |config: &mut roadstead_lb::Config| {
-        config.target_timeout = Duration::from_millis(400);
+        config.target_timeout = SHORT_TIMEOUT;
     };
     let mut lb = Lb::start_with(&[target("b", backend.address)], change).await;
     let mut client = Http2::connect(lb.address).await;
@@ -242,7 +242,7 @@ async fn each_request_has_its_own_clock() {
 async fn a_connection_without_requests_is_closed_and_one_with_a_slow_request_is_not() {
     let (backend, mut arrivals, release) = slow().await;
     let change = |config: &mut roadstead_lb::Config| {
-        config.client_timeout = Duration::from_millis(200);
+        config.client_timeout = SHORT_TIMEOUT;
     };
     let lb = Lb::start_with(&[target("b", backend.address)], change).await;
     let mut busy = Http2::connect(lb.address).await;

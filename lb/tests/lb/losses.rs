@@ -1,13 +1,11 @@
 //! Targets die and hang without notice, under load.
 
-use std::time::Duration;
-
 use http::HeaderValue;
 use http::header::CONNECTION;
 use roadstead_proto::lb;
 use tokio::sync::watch;
 
-use crate::harness::{Backend, Lb, Load, target, text};
+use crate::harness::{Backend, Lb, Load, SHORT_TIMEOUT, target, text};
 
 const CLIENTS: usize = 16;
 
@@ -80,8 +78,7 @@ async fn a_target_that_hangs_costs_no_request_once_its_probes_have_failed() {
         target("hanging", hanging.address),
         target("other", other.address),
     ];
-    let max_wait = Duration::from_millis(300);
-    let mut lb = Lb::start_with(&targets, |config| config.target_timeout = max_wait).await;
+    let mut lb = Lb::start_with(&targets, |config| config.target_timeout = SHORT_TIMEOUT).await;
     lb.change(|table| {
         table.target_groups[0].health_check = Some(lb::HealthCheck {
             interval_seconds: 1,
@@ -97,7 +94,7 @@ async fn a_target_that_hangs_costs_no_request_once_its_probes_have_failed() {
     assert_eq!(load.answers().len(), 1, "{:?}", load.answers());
     hang.send_replace(true);
     lb.until_state("hanging", "unhealthy").await;
-    let before = load.answers()[&504];
+    let before = load.answers().get(&504).copied().unwrap_or(0);
     load.until_more(2000).await;
     let answers = load.end().await;
     assert_eq!(answers.len(), 2, "{answers:?}");

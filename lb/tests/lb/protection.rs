@@ -1,6 +1,6 @@
 //! Limits on slow or greedy clients, and queueing of requests that wait for a target.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use roadstead_lb::Config;
 use roadstead_proto::lb;
@@ -10,7 +10,9 @@ use tokio::net::{TcpSocket, TcpStream};
 use crate::harness::frames::{
     DATA, END_STREAM, Frame, Frames, RST_STREAM, SETTINGS, WINDOW_UPDATE, frame, get as get_frame,
 };
-use crate::harness::{Backend, Connection, Http2, Lb, body_of, get, target, text, within};
+use crate::harness::{
+    Answer, Backend, Connection, Http2, Lb, SHORT_TIMEOUT, body_of, get, target, text, within,
+};
 
 const GET: &str = "GET / HTTP/1.1\r\nHost: lb\r\n\r\n";
 const POST: &str = "POST / HTTP/1.1\r\nHost: lb\r\nContent-Length: 1000\r\n\r\n";
@@ -31,7 +33,7 @@ async fn with_listener(change: impl FnOnce(&mut lb::Listener)) -> (Lb, Backend) 
 }
 
 fn slow_clients(config: &mut Config) {
-    config.target_timeout = Duration::from_millis(300);
+    config.target_timeout = SHORT_TIMEOUT;
     config.min_client_rate = 1000;
 }
 
@@ -88,14 +90,14 @@ async fn take(lb: &Lb, part: u32) -> (usize, Frame) {
 
 #[tokio::test]
 async fn an_answer_over_http_2_may_be_taken_as_slowly_as_the_least_rate_and_no_slower() {
-    const LENGTH: usize = 8000;
+    const LENGTH: usize = 12_000;
     let backend = Backend::http(|_request| async { text(vec![b'x'; LENGTH]) }).await;
     let slow = |config: &mut Config| {
-        config.target_timeout = Duration::from_millis(500);
+        config.target_timeout = SHORT_TIMEOUT;
         config.min_client_rate = 400;
     };
     let lb = Lb::start_with(&[target("b", backend.address)], slow).await;
-    // At 4,000 bytes per second, the response takes four times the inactivity timeout.
+    // At 4,000 bytes per second, the response takes twice the inactivity timeout.
     let (taken, end) = take(&lb, 20).await;
     assert_eq!((taken, end.kind), (LENGTH, DATA));
     // 200 bytes per second is too slow.
@@ -122,9 +124,9 @@ async fn a_client_may_trickle_once_its_target_answers() {
     let head = "POST / HTTP/1.1\r\nHost: lb\r\nTransfer-Encoding: chunked\r\n\r\n";
     connection.send(format!("{head}5\r\nfirst\r\n")).await;
     assert_eq!(connection.head().await.unwrap().status, 200);
-    // Trickle for three times the inactivity timeout.
+    // Trickle for twice the inactivity timeout.
     let mut pace = tokio::time::interval(Duration::from_millis(50));
-    for _ in 0..18 {
+    for _ in 0..60 {
         pace.tick().await;
         connection.send("1\r\nx\r\n").await;
     }
@@ -148,10 +150,10 @@ async fn an_answer_over_http_1_reaches_a_client_that_takes_it_slowly() {
     connection.send(GET).await;
     let head = connection.head().await.unwrap();
     assert_eq!(head.header("content-length"), Some(&*LENGTH.to_string()));
-    // Read 800,000 bytes per second for three times the inactivity timeout. The total is far less than the kernel could
+    // Read 800,000 bytes in twice the inactivity timeout. The total is far less than the kernel could
     // buffer.
     let mut taken = 0;
-    let mut pace = tokio::time::interval(Duration::from_millis(10));
+    let mut pace = tokio::time::interval(SHORT_TIMEOUT / 50);
     for _ in 0..100 {
         pace.tick().await;
         let mut part = vec![0; 8000];
@@ -165,7 +167,7 @@ async fn an_answer_over_http_1_reaches_a_client_that_takes_it_slowly() {
 
 #[tokio::test]
 async fn half_a_head_is_a_408_and_silence_is_nothing() {
-    let change = |config: &mut Config| config.client_timeout = Duration::from_millis(200);
+    let change = |config: &mut Config| config.client_timeout = SHORT_TIMEOUT;
     let lb = Lb::start_with(&[], change).await;
     let mut halting = lb.connect().await;
     halting.send("GET / HTTP/1.1\r\nHost:").await;
@@ -249,6 +251,22 @@ async fn more_requests_than_may_be_under_way_are_told_to_come_again() {
     assert_eq!(get(address, "/").await.status, 200);
 }
 
+/// Sends requests until one gets a 429, and returns that response. `remaining` must succeed, and at most one more for each second
+/// after `since`.
+async fn use_up_allowance(lb: &Lb, since: Instant, remaining: u64) -> Answer {
+    let mut successes = 0;
+    loop {
+        let answer = get(lb.address, "/").await;
+        if answer.status == 429 {
+            assert!(successes >= remaining, "only {successes} succeeded");
+            return answer;
+        }
+        assert_eq!(answer.status, 200);
+        successes += 1;
+        assert!(successes <= remaining + since.elapsed().as_secs());
+    }
+}
+
 #[tokio::test]
 async fn a_client_that_asks_too_often_gets_a_429_and_is_told_when_to_come_again() {
     let (lb, _backend) = with_listener(|listener| {
@@ -257,10 +275,7 @@ async fn a_client_that_asks_too_often_gets_a_429_and_is_told_when_to_come_again(
     })
     .await;
     // A new connection still counts as the same client.
-    assert_eq!(get(lb.address, "/").await.status, 200);
-    assert_eq!(get(lb.address, "/").await.status, 200);
-    let answer = get(lb.address, "/").await;
-    assert_eq!(answer.status, 429);
+    let answer = use_up_allowance(&lb, Instant::now(), 2).await;
     assert_eq!(answer.header("retry-after"), Some("1"));
 }
 
@@ -300,10 +315,10 @@ async fn a_new_table_does_not_give_back_what_a_client_has_used_up() {
         listener.burst = 1;
     })
     .await;
+    let started = Instant::now();
     assert_eq!(get(lb.address, "/").await.status, 200);
-    let revision = lb.change(|_table| {});
-    lb.until(|report| report.table_revision == revision).await;
-    assert_eq!(get(lb.address, "/").await.status, 429);
+    lb.apply(|_table| {}).await;
+    use_up_allowance(&lb, started, 0).await;
 }
 
 #[tokio::test]

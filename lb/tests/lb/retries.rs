@@ -148,21 +148,14 @@ async fn a_get_that_ends_whoever_works_on_it_spares_the_last_target() {
         let mut backends = Vec::new();
         let mut targets = Vec::new();
         for index in 0..number {
-            let counter = Arc::clone(&requests);
-            let backend = Backend::raw(move |mut stream, _| {
-                let counter = Arc::clone(&counter);
-                async move {
-                    if request(&mut stream).await {
-                        counter.fetch_add(1, SeqCst);
-                        tokio::time::sleep(Duration::from_millis(120)).await;
-                    }
-                }
-            });
-            let backend = backend.await;
+            let backend = deadly(&requests).await;
             targets.push(target(&format!("t{index}"), backend.address));
             backends.push(backend);
         }
-        let lb = Lb::start(&targets).await;
+        let lb = Lb::start_with(&targets, |config| {
+            config.crash_suspect_after = Duration::ZERO;
+        })
+        .await;
         assert_eq!(get(lb.address, "/").await.status, 502);
         assert_eq!(requests.load(SeqCst), read, "of {number} targets");
     }

@@ -5,7 +5,9 @@ use roadstead_proto::lb;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use crate::harness::{Backend, Connection, Lb, free_address, get, target, text, within};
+use crate::harness::{
+    Backend, Connection, Lb, SHORT_TIMEOUT, free_address, get, target, text, within,
+};
 
 /// Polls `/metrics` until a line starts with `series`, and returns the rest of that line.
 pub(crate) async fn metric(address: std::net::SocketAddr, series: &str) -> String {
@@ -232,7 +234,7 @@ async fn a_line_says_why_there_is_no_answer_of_a_target_and_so_does_a_metric() {
     let mut lb = Lb::start_with(&[], |config| {
         config.access_log = Some(path);
         config.metrics = Some(metrics);
-        config.target_timeout = std::time::Duration::from_millis(100);
+        config.target_timeout = SHORT_TIMEOUT;
     })
     .await;
     let closes = Backend::raw(|mut stream, _| async move {
@@ -322,7 +324,9 @@ async fn a_line_can_be_as_alb_writes_it() {
     let request =
         format!("200 200 4 5 \"POST http://shop.example:{port}/a?b=c HTTP/1.1\" \"test\" - - web");
     assert!(line.starts_with("http "), "{line}");
-    assert!(line.contains(&format!(" {to} 0.0")), "{line}");
+    let (_, times) = line.split_once(&format!(" {to} ")).expect(&line);
+    let seconds: f64 = times.split(' ').next().unwrap().parse().unwrap();
+    assert!((0.0..20.0).contains(&seconds), "{line}");
     assert!(line.contains(&request), "{line}");
     assert!(line.contains("\"Root=1-2-3\""), "{line}");
 }

@@ -6,7 +6,7 @@ use roadstead_proto::lb;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
-use crate::harness::{Backend, Lb, free_address, get, target, within};
+use crate::harness::{Backend, Lb, SHORT_TIMEOUT, free_address, get, target, within};
 use crate::sight::metric;
 
 const GET: &str = "GET / HTTP/1.1\r\nHost: lb\r\n\r\n";
@@ -62,7 +62,7 @@ async fn a_target_that_lets_requests_wait_one_after_the_other_gets_none_for_a_wh
     ];
     let mut lb = Lb::start_with(&targets, |config| {
         config.workers = 1;
-        config.target_timeout = Duration::from_millis(50);
+        config.target_timeout = SHORT_TIMEOUT;
         config.metrics = Some(metrics);
     })
     .await;

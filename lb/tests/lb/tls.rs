@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
-use std::time::Duration;
 
 use roadstead_proto::lb;
 use rustls::HandshakeKind;
@@ -14,7 +13,7 @@ use tokio::task::JoinSet;
 use tokio_rustls::client::TlsStream;
 
 use crate::harness::{
-    Authority, Backend, Lb, TlsClient, certificate, get, https, target, text, within,
+    Authority, Backend, Lb, SHORT_TIMEOUT, TlsClient, certificate, get, https, target, text, within,
 };
 
 /// A load balancer whose listener speaks HTTPS with these certificates.
@@ -224,7 +223,7 @@ async fn a_target_is_told_of_a_clients_certificate_and_by_nobody_else() {
 async fn a_client_that_does_not_shake_hands_is_disconnected_and_counts_until_then() {
     let backend = Backend::text("hello").await;
     let change = |config: &mut roadstead_lb::Config| {
-        config.client_timeout = Duration::from_millis(300);
+        config.client_timeout = SHORT_TIMEOUT;
         config.max_connections = 1;
     };
     let mut lb = Lb::start_with(&[target("b", backend.address)], change).await;
@@ -242,7 +241,7 @@ async fn an_unused_connection_ends_with_a_farewell() {
     use tokio::io::AsyncReadExt as _;
     let backend = Backend::text("hello").await;
     let change = |config: &mut roadstead_lb::Config| {
-        config.client_timeout = Duration::from_millis(300);
+        config.client_timeout = SHORT_TIMEOUT;
     };
     let mut lb = Lb::start_with(&[target("b", backend.address)], change).await;
     let revision = lb.change(|table| https(table, &[certificate("shop", &["shop.example"])]));

@@ -6,8 +6,8 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::harness::{
-    Backend, Connection, Lb, TlsClient, certificate, draining, free_address, https, listener,
-    request, target, within,
+    Backend, Connection, Lb, SHORT_TIMEOUT, TlsClient, certificate, draining, free_address, https,
+    listener, request, target, within,
 };
 
 const ASK: &str = "GET /chat HTTP/1.1\r\nHost: lb\r\nConnection: keep-alive, Upgrade\r\n\
@@ -195,14 +195,14 @@ async fn at_the_deadline_a_tunnel_is_cut_even_if_nobody_reads() {
 async fn a_tunnel_ends_when_nothing_moves_and_not_before() {
     let backend = websocket().await;
     let change = |config: &mut roadstead_lb::Config| {
-        config.target_timeout = Duration::from_millis(400);
-        config.client_timeout = Duration::from_millis(200);
+        config.target_timeout = SHORT_TIMEOUT;
+        config.client_timeout = SHORT_TIMEOUT;
     };
     let mut lb = Lb::start_with(&[target("b", backend.address)], change).await;
     let mut connection = lb.connect().await;
     connection.upgrade().await;
     let begun = Instant::now();
-    while begun.elapsed() < Duration::from_secs(1) {
+    while begun.elapsed() < 2 * SHORT_TIMEOUT {
         connection.echo("alive").await;
     }
     connection.closed().await;

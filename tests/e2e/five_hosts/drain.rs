@@ -4,7 +4,7 @@ use roadstead_tests::proto::ecs::{Task, UpdateContainerInstancesStateRequest};
 use roadstead_tests::web::WEB;
 use roadstead_tests::{Client, eventually};
 
-use super::story::{AGENT, DEADLINE, spread, under_load};
+use super::story::{AGENT, DEADLINE, spread, under_load_without_faults};
 
 const TASKS: usize = 10;
 
@@ -35,7 +35,7 @@ async fn serving(client: &Client, instance: &str) -> anyhow::Result<(usize, usiz
 #[tokio::test]
 #[ignore = "needs root: `make test`"]
 async fn a_drained_host_gives_its_tasks_away_and_no_request_is_lost() -> anyhow::Result<()> {
-    let (mut hosts, client, load) = under_load().await?;
+    let (mut hosts, client, load) = under_load_without_faults().await?;
     let drained = hosts.host(AGENT).container_instance_id()?;
     let mut fewest = TASKS;
     set_state(&client, &drained, "DRAINING").await?;

@@ -3,12 +3,14 @@
 use roadstead_tests::cluster::Role;
 use roadstead_tests::web::WEB;
 
-use super::story::{AGENT, begin, complete, roll_out, spread, under_load};
+use super::story::{
+    AGENT, begin, complete, roll_out, spread, under_load, under_load_without_faults,
+};
 
 #[tokio::test]
 #[ignore = "needs root: `make test`"]
 async fn rollouts_over_two_agents_lose_no_request_and_spread_the_tasks() -> anyhow::Result<()> {
-    let (hosts, client, load) = under_load().await?;
+    let (hosts, client, load) = under_load_without_faults().await?;
     for image in ["sample:v2", "sample:v1"].repeat(2) {
         roll_out(&client, image).await?;
         let spread = spread(&client).await?;

@@ -16,7 +16,15 @@ pub(crate) const DEADLINE: Duration = Duration::from_secs(30);
 
 /// Five hosts, and a service of ten tasks on them under constant load.
 pub(crate) async fn under_load() -> anyhow::Result<(Hosts, Client, Load)> {
-    let mut hosts = Hosts::five().await?;
+    start_load(Hosts::five().await?).await
+}
+
+/// Like [`under_load`], for a test that injects no fault.
+pub(crate) async fn under_load_without_faults() -> anyhow::Result<(Hosts, Client, Load)> {
+    start_load(Hosts::new(5)?.tolerating_stalls().start_five().await?).await
+}
+
+async fn start_load(mut hosts: Hosts) -> anyhow::Result<(Hosts, Client, Load)> {
     let client = hosts.client()?;
     let web = Web::start(&client, 10).await?;
     let load = Load::start(Options::new(

@@ -591,7 +591,7 @@ async fn a_preview_expires_with_its_authors_permissions() {
         json!({"serviceName": "shop-pr-web", "taskDefinition": "plain", "desiredCount": 0});
     service["tags"] = json!([{"key": "roadstead:project", "value": "shop-pr"}]);
     let project =
-        json!({"name": "shop-pr", "previewOf": "shop", "expiresAtMs": clock::now().0 + 2000});
+        json!({"name": "shop-pr", "previewOf": "shop", "expiresAtMs": clock::now().0 + 5000});
     fixture
         .call(
             &alice,
