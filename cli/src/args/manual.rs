@@ -295,8 +295,8 @@ fn the_readme_quotes_the_benchmarks() {
         ("Roll out 10 tasks", "per second takes {} with"),
         ("`make demo`, CPU time", "the demo needs {} of CPU time"),
         (
-            "`.ci/run`, elapsed time",
-            "The tests take about {} on two cores",
+            "`make test` after the demo",
+            "and take about {} on two cores",
         ),
     ] {
         let (_, cells) = benchmarks.split_once(&format!("\n| {row}")).expect(row);
