@@ -10,7 +10,7 @@ pub fn check(url: &str) -> Result<(), Rejection> {
     if url.contains(['@', '?', '#']) {
         return Err(Rejection::invalid(
             "A bucket's URL must be https://HOST/BUCKET, without a user, password or query. Store the credentials in a secret, as JSON \
-             with accessKeyId and secretAccessKey, and pass its name with --bucket-secret.",
+             with accessKeyId and secretAccessKey, and pass its name with --bucket-secret (--secret for `ctl volume bucket`).",
         ));
     }
     Ok(())

@@ -76,7 +76,7 @@ impl Registry {
         let credentials = self.config.aws_client.credentials().await;
         credentials.map(drop).map_err(|error| {
             Rejection::invalid(format!(
-                "Use --bucket-secret, or give the servers AWS credentials ({error})."
+                "Use --bucket-secret (--secret for `ctl volume bucket`), or give the servers AWS credentials ({error})."
             ))
         })
     }
