@@ -53,8 +53,8 @@ demo:
 demo-down:
 	packaging/demo-down.sh "$(binaries)"
 
-# `test` has the unit, in-process and simulation tests, and the end-to-end tests of the main promises. `test-extended` has the other
-# end-to-end tests, which need many more tools. PART=1/3 runs a third of the tests, also of `make test-long`.
+# `test` has the unit, in-process and simulation tests, and the end-to-end tests of the main promises. `test-extended` has the tests
+# that need more tools or time. PART=1/3 runs a third of the tests, also of `make test-long`.
 test test-extended:
 	@tests/tools/preflight.sh $@
 	tests/setup.sh build
@@ -74,15 +74,17 @@ test-e2e:
 	    --run-ignored all -E "not $$(tests/tools/tests-of.sh test-long)" $(TEST)
 
 # The slow tests: thousands of random histories, an upgrade from the last release, AWS's other clients, Terraform and more. It continues
-# after a failure. The last release is built first, unless ROADSTEAD_RELEASED_CTL names its `ctl`.
+# after a failure. It first builds the last release, and the one before it, which must be rejected. ROADSTEAD_RELEASED_CTL and
+# ROADSTEAD_UNSUPPORTED_CTL name existing binaries instead.
 long := $(cargo) nextest run --workspace --locked --test-threads $$((2 * $$(nproc))) --profile long $(if $(PART),--partition hash:$(PART) --no-tests warn)
 ROADSTEAD_RELEASED_CTL ?= $$(tests/tools/released.sh 67f2570 $(release-build))
+ROADSTEAD_UNSUPPORTED_CTL ?= $$(tests/tools/released.sh 2e0c941)
 test-long:
 	@tests/tools/preflight.sh $@
 	tests/setup.sh build run test extended long applications release
 	$(build-tests) --tests
-	released="$(ROADSTEAD_RELEASED_CTL)" || exit; status=0; \
-	ROADSTEAD_CTL="$(binaries)/ctl" ROADSTEAD_RELEASED_CTL="$$released" \
+	released="$(ROADSTEAD_RELEASED_CTL)" && unsupported="$(ROADSTEAD_UNSUPPORTED_CTL)" || exit; status=0; \
+	ROADSTEAD_CTL="$(binaries)/ctl" ROADSTEAD_RELEASED_CTL="$$released" ROADSTEAD_UNSUPPORTED_CTL="$$unsupported" \
 	    $(long) --run-ignored only -E "($$(tests/tools/skipped.sh)) & $$(tests/tools/tests-of.sh test-long)" || status=$$?; \
 	PROPTEST_CASES=1024 $(long) -E 'package(roadstead-core) & test(/^properties::/)' || status=$$?; \
 	exit $$status

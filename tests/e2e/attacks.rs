@@ -61,7 +61,7 @@ async fn is_held(path: &str, attack: &[&str]) -> anyhow::Result<()> {
         .stdout(Stdio::null())
         .kill_on_drop(true)
         .spawn()
-        .context("slowhttptest is installed by tests/setup.sh test")?;
+        .context("slowhttptest is installed by tests/setup.sh extended")?;
     let page: Url = format!("http://{metrics_at}/metrics").parse()?;
     eventually(DEADLINE, "the attackers are there", async || {
         Ok((front::connections(&page).await? > ATTACKERS / 2).then_some(()))
@@ -147,7 +147,7 @@ async fn tls_has_no_weakness_above_low() -> anyhow::Result<()> {
         .kill_on_drop(true)
         .output();
     let output = timeout(SCAN_DEADLINE, scan).await?;
-    let output = output.context("testssl is installed by tests/setup.sh test")?;
+    let output = output.context("testssl is installed by tests/setup.sh extended")?;
     let told = String::from_utf8_lossy(&output.stdout).into_owned();
     ensure!(
         told.contains("Testing vulnerabilities"),

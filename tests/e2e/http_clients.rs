@@ -26,7 +26,7 @@ async fn said(program: &str, arguments: &[&str]) -> anyhow::Result<String> {
     command.args(arguments).kill_on_drop(true);
     let output = within(command.output()).await;
     let output =
-        output.with_context(|| format!("{program} is installed by tests/setup.sh test"))?;
+        output.with_context(|| format!("{program} is installed by tests/setup.sh extended"))?;
     let (out, err) = (output.stdout, output.stderr);
     Ok(String::from_utf8_lossy(&out).into_owned() + &String::from_utf8_lossy(&err))
 }

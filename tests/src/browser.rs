@@ -32,7 +32,7 @@ pub async fn run(script: &str, socket: &Path, arguments: &[&str]) -> anyhow::Res
         .kill_on_drop(true)
         .status()
         .await
-        .context("cannot run node; `tests/setup.sh test` installs it")?;
+        .context("cannot run node; `tests/setup.sh extended` installs it")?;
     ensure!(status.success(), "{script}.mjs: {status}");
     Ok(())
 }

@@ -62,7 +62,7 @@ impl Registry {
         let log = directory.join("registry.log");
         let program = Path::new("/usr/bin/docker-registry");
         let process = Process::start("docker-registry", program, arguments, log)
-            .context("`tests/setup.sh test` installs docker-registry")?;
+            .context("`tests/setup.sh extended` installs docker-registry")?;
         eventually(DEADLINE, "the registry to refuse the unknown", async || {
             let answer = get(&Url::local(port, "/v2/"), DEADLINE).await?;
             ensure!(answer.status == 401, "answered with {}", answer.status);
@@ -112,7 +112,7 @@ fn bcrypt_line() -> anyhow::Result<Vec<u8>> {
     let made = Command::new("htpasswd")
         .args(["-Bbn", USER, PASSWORD])
         .output()
-        .context("cannot run htpasswd; `tests/setup.sh test` installs it")?;
+        .context("cannot run htpasswd; `tests/setup.sh extended` installs it")?;
     if !made.status.success() {
         bail!("htpasswd: {}", String::from_utf8_lossy(&made.stderr));
     }

@@ -15,5 +15,5 @@ done
 if is_recent docker compose; then
     exec docker compose "$@"
 fi
-echo "install Docker Compose 5.5 or later; with micromamba on the path, tests/setup.sh test installs it" >&2
+echo "install Docker Compose 5.5 or later; with micromamba on the path, tests/setup.sh extended installs it" >&2
 exit 127

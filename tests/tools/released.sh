@@ -2,6 +2,7 @@
 # Builds the `ctl` of a release for the upgrade tests, and prints its path. The commit must be in this clone's history.
 #
 #   tests/tools/released.sh 67f2570     release 0.5.0
+#   tests/tools/released.sh 2e0c941     release 0.4.0
 #
 # With --optimised after the commit, it builds a static, optimised binary as in a package, which can install itself on other hosts.
 set -euo pipefail

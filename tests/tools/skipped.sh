@@ -30,6 +30,4 @@ if [ -z "${CI-}" ] || ! command -v micromamba >/dev/null; then
     fi
 fi
 
-[ -n "${ROADSTEAD_UNSUPPORTED_CTL-}" ] || skip an_unsupported_release "set ROADSTEAD_UNSUPPORTED_CTL to the ctl of 0.4.0"
-
 echo "$filter"

@@ -139,7 +139,7 @@ fn a_snapshot_has_exactly_the_files_at_the_freeze() -> io::Result<()> {
 }
 
 #[test]
-#[ignore = "needs root: `make test-extended`"]
+#[ignore = "needs root and XFS: `make test-extended`"]
 fn a_snapshot_on_xfs_has_exactly_the_files_at_the_freeze() -> io::Result<()> {
     check_freezes(&Fixture::on("xfs")?, 30)
 }
@@ -214,7 +214,7 @@ impl Sink for Remote {
 }
 
 #[test]
-#[ignore = "needs root: `make test-extended`"]
+#[ignore = "needs root: `make test`"]
 fn a_mirror_is_exact_and_its_last_pass_sends_only_changed_blocks() -> io::Result<()> {
     let (fixture, mut random, progress) = (
         Fixture::new()?,

@@ -125,7 +125,7 @@ pub(crate) async fn start(name: &'static str, folder: &Path, port: u16) -> anyho
         folder.join("output")
     };
     let mut process = Process::start(name, Path::new(program), arguments, output)
-        .with_context(|| format!("{program} is installed by tests/setup.sh test"))?;
+        .with_context(|| format!("{program} is installed by tests/setup.sh extended"))?;
     front::listening(&mut process, port).await?;
     Ok(Origin {
         port,

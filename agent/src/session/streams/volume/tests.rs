@@ -170,7 +170,7 @@ fn nothing_is_extracted_from_an_entry_that_is_nested_too_deeply() {
 }
 
 #[test]
-#[ignore = "needs root: `make test-extended`"]
+#[ignore = "needs root: `make test`"]
 fn fuzz_volume_archives() {
     let source = tree();
     let sparse = File::create(source.path().join("sparse")).unwrap();
