@@ -214,7 +214,7 @@ impl Sink for Remote {
 }
 
 #[test]
-#[ignore = "needs root: `make test`"]
+#[ignore = "needs root and Python: `make test-extended`"]
 fn a_mirror_is_exact_and_its_last_pass_sends_only_changed_blocks() -> io::Result<()> {
     let (fixture, mut random, progress) = (
         Fixture::new()?,
