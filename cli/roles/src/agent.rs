@@ -23,8 +23,6 @@ use super::maintenance::{Maintenance, Role};
 use super::program::Programs;
 use super::{absolute, data_dir, open_files};
 
-/// An empty file in the data directory of an agent that was set up by 0.3.0 or later.
-const BLOCKS_METADATA: &str = "blocks-metadata";
 /// Defaults that `ctl agent join` leaves in the data directory.
 const JOIN_SETTINGS: &str = "join-settings.toml";
 
@@ -218,15 +216,7 @@ fn endpoints(settings: &Settings) -> Result<Vec<Endpoint>, ConfigError> {
 /// # Errors
 /// Fails if the data directory cannot be written.
 pub(super) fn record(data_dir: &Path, settings: &Settings) -> Result<(), ConfigError> {
-    if !record_path(data_dir).exists() {
-        config::write_file(&data_dir.join(BLOCKS_METADATA), &toml::Table::new())?;
-    }
     config::write_file(&record_path(data_dir), settings)
-}
-
-/// Up to 0.2.0, the host's role was how tasks called AWS. An upgrade must not cut them off.
-fn predates_metadata_block(data_dir: &Path) -> bool {
-    record_path(data_dir).exists() && !data_dir.join(BLOCKS_METADATA).exists()
 }
 
 /// Returns the path of the saved settings.

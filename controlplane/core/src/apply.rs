@@ -29,6 +29,7 @@ mod release;
 mod restore;
 mod retirement;
 mod role;
+mod safe_defaults;
 mod schedule;
 mod secret;
 mod service;

@@ -3,17 +3,21 @@
 //! A load balancer, target group, certificate or repository is delegated by a tag, so the delegation ends with the resource. Secrets
 //! and task definitions are delegated with their project.
 
+pub mod revisions;
 pub mod routes;
 
 use std::collections::BTreeSet;
 
-use crate::id::{CertificateId, ClusterName, Family, LoadBalancerName, TargetGroupName};
+use crate::id::{
+    CertificateId, ClusterName, Family, LoadBalancerName, ServiceId, ServiceName, TargetGroupName,
+};
 use crate::state::document::acme::Order;
 use crate::state::document::project::{self, Project, ResourceKind as Kind};
 use crate::state::document::repository::Repository;
+use crate::state::document::security_group::{self, SecurityGroup};
 use crate::state::document::{self, DocumentKind};
 use crate::state::secret::secret_behind_parameter;
-use crate::state::service::ServiceStatus;
+use crate::state::service::{Service, ServiceStatus};
 use crate::state::tagged::TaggedResource;
 use crate::state::task_definition::host_access::HOST_FOLDER;
 use crate::{ClusterState, Command, Rejection};
@@ -66,6 +70,28 @@ pub fn owns(state: &ClusterState, cluster: &ClusterName, arn: &str) -> bool {
             _ => false,
         }
     }
+}
+
+/// Returns whether a security group is a default group, is delegated to the cluster, or has a service of the cluster as a member.
+#[must_use]
+pub fn has_security_group(state: &ClusterState, cluster: &ClusterName, id: &str) -> bool {
+    let is_given = |group: SecurityGroup| {
+        group.name == security_group::DEFAULT || in_tags(&group.tags).as_ref() == Some(cluster)
+    };
+    let is_member = |service: &Service| {
+        let groups = service.spec.settings.security_groups();
+        service.status != ServiceStatus::Inactive && groups.iter().any(|own| own == id)
+    };
+
+    let first = ServiceId {
+        cluster: cluster.clone(),
+        service: ServiceName::new(""),
+    };
+    let services = state.services.range(first..);
+    security_group::find(state, id).is_ok_and(|group| group.is_some_and(is_given))
+        || services
+            .take_while(|(id, _)| id.cluster == *cluster)
+            .any(|(_, service)| is_member(service))
 }
 
 fn owns_revision(state: &ClusterState, cluster: &ClusterName, revision: &str) -> bool {

@@ -4,6 +4,8 @@
 //! server is a member. It is never rewritten to fit.
 
 use crate::Command;
+use crate::state::settings::SettingChange;
+use crate::state::settings::aws::AwsChange;
 
 /// The format that this version writes.
 pub const FORMAT: u32 = 15;
@@ -14,8 +16,27 @@ pub const MIN_RUNNING_VERSION: &str = "0.5.0";
 
 /// Names the part of a command, if any, that a server with this format does not support.
 ///
-/// Format 15 adds no command or field to format 14. `tests/core/older_servers.rs` fails for an addition that is not named here.
+/// `tests/core/older_servers.rs` fails for an addition that is not named here.
 #[must_use]
-pub fn unknown_to(_format: u32, _command: &Command) -> Option<String> {
-    None
+pub fn unknown_to(format: u32, command: &Command) -> Option<String> {
+    if format >= FORMAT {
+        return None;
+    }
+    let mut parts = command.parts().iter().map(Command::unwrapped);
+    parts.find_map(addition_in_15).map(str::to_owned)
+}
+
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "a test finds every addition"
+)]
+fn addition_in_15(command: &Command) -> Option<&'static str> {
+    match command {
+        Command::ChangeSetting(SettingChange::AdoptSafeDefaults) => Some("the safe defaults"),
+        Command::ChangeSetting(SettingChange::Aws(AwsChange::JoinGroups(groups))) => groups
+            .iter()
+            .any(|group| group.cluster.is_some())
+            .then_some("the cluster of an Auto Scaling group"),
+        _ => None,
+    }
 }

@@ -23,7 +23,7 @@ use crate::state::document::sns::{Topic, topic_name};
 use crate::state::document::vpc::{PrefixList, Subnet, Vpc};
 use crate::state::document::waf::WebAcl;
 use crate::state::document::zone::Zone;
-use crate::state::document::{DocumentKind, find, kms, readable};
+use crate::state::document::{DocumentKind, find, readable};
 use crate::state::service::{Service, ServiceStatus};
 use crate::state::settings::efs::Assumption;
 
@@ -45,11 +45,10 @@ pub fn notes(state: &ClusterState) -> Vec<Note> {
     let all = whole_resources(state)
         .into_iter()
         .chain(document_settings(state))
-        .chain(unused_keys(state))
+        .chain([unused_keys(state), listeners::fips_policies(state)])
         .chain(capacity_providers(state))
         .chain(notifications(state))
         .chain(file_systems(state))
-        .chain(listeners::security_policies(state))
         .chain(accepted::notes(state))
         .chain(other_settings(state));
     all.filter(|note| !note.resources.is_empty()).collect()
@@ -319,8 +318,8 @@ fn document_settings(state: &ClusterState) -> Vec<Note> {
     ]
 }
 
-/// Version 0.2.0 accepted the keys of parameters and repositories. The others remain after `encrypted-disks` is switched off.
-fn unused_keys(state: &ClusterState) -> [Note; 2] {
+/// Versions before 0.6.0 accepted the keys of repositories. The others remain after `encrypted-disks` is switched off.
+fn unused_keys(state: &ClusterState) -> Note {
     let groups = state.log_groups.iter();
     let groups = groups.filter(|(_, group)| group.kms_key_id.is_some());
     let assumptions = &state.settings.efs.assumptions;
@@ -330,32 +329,18 @@ fn unused_keys(state: &ClusterState) -> [Note; 2] {
     let clusters = readable::<ExecLogging>(state)
         .into_iter()
         .filter(|stored| stored.storage_key.is_some() || stored.ephemeral_storage_key.is_some());
-    let parameters = state.parameters.values().filter(|parameter| {
-        parameter.value.kms_key.is_none()
-            && parameter
-                .declared
-                .key_id
-                .as_deref()
-                .is_some_and(|key| !kms::is_aws_managed(key))
-    });
     let repositories = readable::<Repository>(state)
         .into_iter()
         .filter(|repository| repository.encryption.encryption_type.starts_with("KMS"));
-    [
-        note(
-            &difference::PARAMETER_KEYS,
-            parameters.map(|parameter| parameter.written.clone()),
-        ),
-        note(
-            &difference::ENCRYPTION_AT_REST,
-            repositories
-                .map(|repository| repository.name)
-                .chain(groups.map(|(name, _)| name.clone()))
-                .chain(systems.map(|system| system.id))
-                .chain(clusters.map(|stored| stored.cluster))
-                .filter(|_| !state.settings.encrypted_disks),
-        ),
-    ]
+    note(
+        &difference::ENCRYPTION_AT_REST,
+        repositories
+            .map(|repository| repository.name)
+            .chain(groups.map(|(name, _)| name.clone()))
+            .chain(systems.map(|system| system.id))
+            .chain(clusters.map(|stored| stored.cluster))
+            .filter(|_| !state.settings.encrypted_disks),
+    )
 }
 
 fn other_settings(state: &ClusterState) -> Vec<Note> {

@@ -7,6 +7,7 @@
 pub(crate) mod automation;
 mod delegation;
 mod traffic;
+pub(crate) mod upgrade;
 
 use roadstead_core::automation::services_changed_by;
 use roadstead_core::id::SecretName;
@@ -25,7 +26,7 @@ use serde_json::Value;
 use crate::access::container::{self, Overrides};
 use crate::access::grant::MinimumRole::Owner;
 use crate::access::grant::MinimumRole::{Global, InCluster};
-use crate::access::permission::{Actor, Denial, Permission};
+use crate::access::permission::{Actor, Permission};
 use crate::error::ApiError;
 use crate::launch::scheduled;
 use traffic::Routes;
@@ -141,7 +142,10 @@ fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(
             .iter()
             .flat_map(|task| {
                 let overrides = Overrides::from_task(task);
-                to_launch(state, &task.cluster, &task.task_definition, overrides)
+                let mut needs = to_launch(state, &task.cluster, &task.task_definition, overrides);
+                let groups = &task.settings.security_groups;
+                needs.extend(container::to_join_groups(state, &task.cluster, groups));
+                needs
             })
             .collect(),
         Command::RunSchedule { id, .. } => {
@@ -155,12 +159,7 @@ fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(
                 id,
                 &Routes::from_spec(state, &id.cluster, spec),
             )?;
-            to_launch(
-                state,
-                &id.cluster,
-                &spec.task_definition,
-                Overrides::default(),
-            )
+            to_deploy(state, &id.cluster, spec)
         }
         Command::UpdateService { id, update, .. } => {
             traffic::check(
@@ -170,24 +169,13 @@ fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(
                 &Routes::from_update(state, &id.cluster, update),
             )?;
             let service = state.service(id)?;
-            let Some(revision) = update.task_definition.as_ref() else {
-                return Ok(());
-            };
-
-            let mut needs = to_launch(state, &id.cluster, revision, Overrides::default());
-            if may_return_to(service, revision) {
-                // A rollback must not undo an admin's removal of the critical priority.
-                let current = to_launch(
-                    state,
-                    &id.cluster,
-                    service.completed.first().unwrap_or(revision),
-                    Overrides::default(),
-                );
-                let is_critical =
-                    |need: &Permission| need.action == container::USE_CRITICAL_PRIORITY;
-                let is_kept =
-                    *revision == service.spec.task_definition || current.iter().any(is_critical);
-                needs.retain(|need| is_critical(need) && !is_kept);
+            let mut needs = Vec::new();
+            if let Some(revision) = &update.task_definition {
+                needs.extend(to_change_revision(state, service, revision));
+            }
+            if let Some(network) = &update.network_configuration {
+                let groups = &network.security_groups;
+                needs.extend(container::to_join_groups(state, &id.cluster, groups));
             }
             needs
         }
@@ -259,10 +247,39 @@ fn check_trigger(
     })
 }
 
+/// Returns what a new service with this specification needs.
+fn to_deploy(state: &ClusterState, cluster: &ClusterName, spec: &ServiceSpec) -> Vec<Permission> {
+    let mut needs = to_launch(state, cluster, &spec.task_definition, Overrides::default());
+    let groups = spec.settings.security_groups();
+    needs.extend(container::to_join_groups(state, cluster, groups));
+    needs
+}
+
 /// Permission to update a service is enough to keep its revision, or to roll back to a completed one.
-fn may_return_to(service: &Service, revision: &TaskDefinitionId) -> bool {
-    service.spec.settings.managed_daemon().is_none()
-        && (service.primary().task_definition == *revision || service.completed.contains(revision))
+fn to_change_revision(
+    state: &ClusterState,
+    service: &Service,
+    revision: &TaskDefinitionId,
+) -> Vec<Permission> {
+    let needs_of = |revision| to_launch(state, &service.id.cluster, revision, Overrides::default());
+    let is_known =
+        service.primary().task_definition == *revision || service.completed.contains(revision);
+    if !is_known || service.spec.settings.managed_daemon().is_some() {
+        return needs_of(revision);
+    }
+    if *revision == service.spec.task_definition {
+        return Vec::new();
+    }
+
+    // A rollback must not bring back host access or a priority that an admin has removed. The hint names the setting.
+    let current = needs_of(service.completed.first().unwrap_or(revision));
+    let mut needs = needs_of(revision);
+    needs.retain(|need| {
+        let is_same = |kept: &Permission| (&kept.action, &kept.hint) == (&need.action, &need.hint);
+        [container::USE_HOST, container::USE_CRITICAL_PRIORITY].contains(&need.action.as_str())
+            && !current.iter().any(is_same)
+    });
+    needs
 }
 
 fn to_launch(
@@ -273,7 +290,7 @@ fn to_launch(
 ) -> Vec<Permission> {
     let definition = state.task_definitions.get(revision);
     definition.map_or_else(Vec::new, |found| {
-        container::to_launch_in(state, cluster, &found.content, overrides)
+        container::to_launch_in(state, cluster, found, overrides)
     })
 }
 
@@ -281,21 +298,4 @@ fn to_update(state: &ClusterState, service: &ServiceId) -> Permission {
     let arn = state.arns().service(service);
     Permission::new("ecs:UpdateService", arn, InCluster(Operator))
         .in_cluster(state, &service.cluster)
-}
-
-/// Checks whether a user may deploy a copy of a service's current revision to it.
-pub(crate) fn check_redeploy(
-    state: &ClusterState,
-    user: Actor<'_>,
-    id: &ServiceId,
-    spec: &ServiceSpec,
-) -> Result<(), Denial> {
-    let mut needs = vec![to_update(state, id)];
-    needs.extend(to_launch(
-        state,
-        &id.cluster,
-        &spec.task_definition,
-        Overrides::default(),
-    ));
-    user.check(state, &needs, Context::new())
 }

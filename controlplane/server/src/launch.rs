@@ -363,7 +363,7 @@ fn failures(state: &ClusterState, cluster: &ClusterName, nowhere: NoPlacement) -
     nowhere.0.into_iter().map(failure).collect()
 }
 
-/// Like [`resolve`], for a launch in `cluster`. With strict permissions, a bare family never means the revision of an outsider.
+/// Like [`resolve`], for a launch in `cluster`. A bare family never means the revision of an outsider.
 pub(crate) fn resolve_in(
     state: &ClusterState,
     cluster: &ClusterName,
@@ -371,10 +371,7 @@ pub(crate) fn resolve_in(
 ) -> Result<TaskDefinitionId, Rejection> {
     let id = resolve(state, reference)?;
     let (family, revision) = name::revision(state, reference)?;
-    if state.settings.strict_permissions
-        && revision.is_none()
-        && !state.task_definitions[&id].is_followed_in(cluster)
-    {
+    if revision.is_none() && !state.task_definitions[&id].is_followed_in(cluster) {
         return Err(Rejection::client(format!(
             "The newest revision of {family}, {id}, was registered by a user without a role in cluster {cluster}. Name the revision that you mean."
         )));

@@ -5,6 +5,7 @@
 //! `table` does the same for a load balancer. `report` parses agent reports, and `sessions` holds the leader's latest
 //! view and report for each agent.
 
+mod ipv6;
 pub(crate) mod named;
 pub(crate) mod names;
 mod private_zones;

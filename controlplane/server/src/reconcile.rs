@@ -100,10 +100,16 @@ fn spawn<L: Log>(
         LoopTrigger::Often,
         Box::new(move |state, leader_term| liveness::decide(state, leader_term, &settings)),
     );
+    let own_log = Arc::clone(log);
     start(
         "activations",
         LoopTrigger::Seldom,
-        Box::new(|state, _| state.activations()),
+        Box::new(move |state, _| {
+            let mut commands = state.activations();
+            commands.retain(|command| own_log.is_known_to_all(command));
+            commands.extend(crate::effects::upgrade::decide(state));
+            commands
+        }),
     );
     start(
         "crash-loops",
@@ -124,7 +130,11 @@ fn spawn<L: Log>(
     start(
         "schedules",
         LoopTrigger::Seldom,
-        Box::new(|state, _| schedules::decide(state)),
+        // A run that is due at the upgrade waits for its author's grants.
+        Box::new(|state, _| match state.settings.has_upgrade_grants {
+            true => schedules::decide(state),
+            false => Vec::new(),
+        }),
     );
     let policies = Vec::from_iter(
         config

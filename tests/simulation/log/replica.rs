@@ -208,6 +208,10 @@ impl Log for Replica {
         }
     }
 
+    fn is_known_to_all(&self, _: &Command) -> bool {
+        true
+    }
+
     fn leadership(&self) -> Leadership {
         let inner = self.world.log.inner();
         let member = &inner.members[self.server];

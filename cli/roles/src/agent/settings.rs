@@ -171,7 +171,7 @@ pub struct Settings {
     /// Tasks that may reach the host's metadata service: none, host or all.
     ///
     /// They can use the host's IAM role. `host` allows tasks in the host network mode. The default is `none` with --ec2-metadata,
-    /// and otherwise `host`, or `all` for an agent that was set up before 0.3.0.
+    /// and otherwise `host`.
     #[arg(long, env = "ROADSTEAD_METADATA_ACCESS", value_name = "TASKS")]
     pub(crate) metadata_access: Option<String>,
     /// OCI runtime for new containers. The default is crun where it works, and otherwise runc.
@@ -288,7 +288,6 @@ impl Settings {
         config.metadata_access = match &self.metadata_access {
             Some(text) => config::parse("metadata_access", text)?,
             None if self.ec2_metadata.is_some() => MetadataAccess::None,
-            None if super::predates_metadata_block(&config.data_dir) => MetadataAccess::All,
             None => MetadataAccess::HostNetwork,
         };
         config.end_notices = self.end_notices()?;

@@ -26,7 +26,7 @@ Examples:
         /// Role to join as: server, agent, load-balancer or operator.
         ///
         /// A server or operator token gives full access. To give a user limited access, use `ctl operator create`.
-        /// With --cluster, an agent token joins only that cluster.
+        /// An agent token joins only the cluster of --cluster, or `default`.
         #[arg(long)]
         role: String,
         /// How long the token is valid, up to 24h.

@@ -17,7 +17,9 @@ use roadstead_base::config;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::progress::Progress;
-use roadstead_client::proto::console::{InspectHostsRequest, RoleFacts, RoleReport};
+use roadstead_client::proto::console::{
+    InspectHostsRequest, RoleFacts, RoleReport, TakeOverRequest, operators_rpc,
+};
 use roadstead_client::proto::maintenance::order::Kind;
 use roadstead_client::proto::maintenance::{KeepProgram, SendProgram, TryProgram, UndoProgram};
 use serde_json::json;
@@ -89,6 +91,7 @@ pub(crate) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
 
     let roles = Box::pin(inspect(connection, run.timeout)).await?;
     check_ready(&roles).map_err(|why| not_upgraded(&why))?;
+    check_authors(connection).await?;
     if let Some(version) = &upgrade.to {
         binaries = Box::pin(binaries::download(&roles, version)).await?;
     }
@@ -125,6 +128,23 @@ pub(crate) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
             names.len()
         )
     })
+}
+
+/// An automation without an author stops running, and only a person can say whose it is.
+async fn check_authors(connection: &Connection) -> Result<(), Error> {
+    let request = TakeOverRequest {
+        dry_run: Some(true),
+        ..TakeOverRequest::default()
+    };
+    let response = connection.call(operators_rpc::TakeOver, &request).await?;
+    let names = Vec::from_iter(response.automations.iter().map(|found| found.name()));
+    if names.is_empty() {
+        return Ok(());
+    }
+    Err(not_upgraded(&format!(
+        "these automations have no author: {}. Review them, and run `ctl operator take-over --unowned --to USER`",
+        names.join(", ")
+    )))
 }
 
 fn not_upgraded(reason: &str) -> Error {

@@ -49,11 +49,6 @@ Examples:
         /// Remove all security groups, so that they no longer restrict its clients.
         #[arg(long, group = "change")]
         no_security_groups: bool,
-        /// Enforce security groups that were set before version 0.3.0.
-        ///
-        /// `ctl status` shows which clients they would admit.
-        #[arg(long, group = "change")]
-        enforce_security_groups: bool,
         /// Serve its listeners only at this address of the load balancer hosts (repeatable).
         ///
         /// Load balancers with different addresses can use the same port with any protocol. Add the address to the hosts yourself.
@@ -109,12 +104,8 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
         Command::Update {
             load_balancer,
             security_groups,
-            enforce_security_groups,
             ..
-        } => {
-            let groups = (!enforce_security_groups).then_some(security_groups);
-            set_security_groups(connection, &load_balancer, groups).await
-        }
+        } => set_security_groups(connection, &load_balancer, security_groups).await,
         Command::List { names } => {
             let response = list(connection, names).await?;
             connection.show(&response, |response| {
@@ -160,17 +151,14 @@ async fn set_addresses(
     })
 }
 
-/// `None` sets the current groups again, which enforces them.
 async fn set_security_groups(
     connection: &Connection,
     load_balancer: &str,
-    groups: Option<Vec<String>>,
+    security_groups: Vec<String>,
 ) -> Result<(), Error> {
-    let found = list(connection, vec![load_balancer.to_owned()]).await?;
-    let found = found.load_balancers.into_iter().next().unwrap_or_default();
     let request = SetSecurityGroupsRequest {
-        load_balancer_arn: found.load_balancer_arn,
-        security_groups: groups.unwrap_or(found.security_groups),
+        load_balancer_arn: Some(name::load_balancer(connection, load_balancer).await?),
+        security_groups,
     };
     let response = connection
         .call(elb_rpc::SetSecurityGroups, &request)

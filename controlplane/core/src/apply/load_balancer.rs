@@ -62,6 +62,8 @@ impl ClusterState {
         }
         let changes_routing = settings.enforces_security_groups
             || before.enforces_security_groups
+            || (self.settings.has_safe_defaults
+                && settings.address_type() != before.address_type())
             || settings.addresses != before.addresses
             || settings.web_acl != before.web_acl
             || settings.drops_invalid_headers() != before.drops_invalid_headers()

@@ -145,9 +145,6 @@ differences! {
         CERTIFICATE_KEY_ALGORITHM "certificate-key-algorithm": "KeyAlgorithm of certificates",
             "Requested certificates have ECDSA P-256 keys.",
             "Import a certificate to use another key type.";
-        PARAMETER_KEYS "parameter-keys": "KeyId of parameters",
-            "They are encrypted with the control plane's key.",
-            "Create the KMS key here, and store them again as SecureString.";
         SUBNET_ZONES "subnet-zones": "availability zones of subnets",
             "No host is in these zones, so the tasks run on any host.",
             "Set the hosts' ecs.availability-zone attribute.";
@@ -166,9 +163,6 @@ differences! {
         LOAD_BALANCER_ATTRIBUTES "load-balancer-attributes": "load balancer attributes",
             "Logs are not delivered to S3, and HTTP handling is fixed.",
             "See docs/guides/load-balancer/differences.md.";
-        UNKNOWN_TLS_POLICIES "unknown-tls-policies": "unknown security policies, and policies of listeners without TLS",
-            "They restrict nothing.",
-            "Set one of the policies in docs/guides/load-balancer/https.md.";
         FIPS_TLS_POLICIES "fips-tls-policies": "FIPS validation and post-quantum key exchange of security policies",
             "Listeners use only the policy's cipher suites and classical key exchange groups. The TLS library is not FIPS-validated.",
             "";

@@ -253,6 +253,8 @@ pub fn check_one_vpc(
     subnets: &[String],
     groups: &[String],
 ) -> Result<(), Rejection> {
+    check_groups_exist(state, groups)?;
+
     let mut vpcs = BTreeMap::new();
     for id in subnets {
         let subnet = document::find::<Subnet>(state, id)?.filter(|subnet| !subnet.is_default);
@@ -282,4 +284,17 @@ pub fn check_one_vpc(
         "Subnets and security groups must be in one VPC, but {}.",
         Vec::from_iter(places).join(", and ")
     )))
+}
+
+/// # Errors
+/// Rejects a missing security group, because its rules cannot be enforced.
+pub fn check_groups_exist(state: &ClusterState, groups: &[String]) -> Result<(), Rejection> {
+    for id in groups {
+        if security_group::find(state, id)?.is_none() {
+            return Err(Rejection::invalid(format!(
+                "The security group '{id:.100}' does not exist. Create a group here and use its ID, or name no group to use the default one."
+            )));
+        }
+    }
+    Ok(())
 }

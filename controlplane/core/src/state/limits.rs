@@ -67,6 +67,10 @@ impl ClusterState {
                 self.settings.restarts_sources,
                 SettingChange::RestartSources,
             ),
+            (
+                self.settings.has_safe_defaults,
+                SettingChange::AdoptSafeDefaults,
+            ),
         ];
         switches
             .into_iter()

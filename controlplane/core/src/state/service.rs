@@ -157,6 +157,15 @@ impl ServiceSpec {
         self.rollout.min_ready_seconds.is_some()
     }
 
+    /// Returns whether commands may run in its tasks. Before 0.6.0, `ctl` and projects did not store their choice.
+    #[must_use]
+    pub fn allows_exec(&self) -> bool {
+        let mut tags = self.settings.tags.iter();
+        self.settings.execute_command.unwrap_or_else(|| {
+            self.has_safe_defaults() || tags.any(|(key, _)| key == super::document::project::TAG)
+        })
+    }
+
     /// Returns all of the service's target groups, including alternates.
     pub fn target_groups(&self) -> impl Iterator<Item = &TargetGroupName> {
         self.load_balancers

@@ -22,8 +22,10 @@ pub struct Settings {
     /// Where links in notifications point.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub console_url: Option<String>,
-    /// Closes the gaps in the permission checks that scripts for earlier versions may rely on.
-    pub strict_permissions: bool,
+    /// Set by the leader, once it has granted what users did without a permission before 0.6.0. An admin of 0.5.0 set it to turn on
+    /// those checks.
+    #[serde(rename = "strict_permissions")]
+    pub has_upgrade_grants: bool,
     /// An admin's statement that all storage is encrypted below Roadstead.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub encrypted_disks: bool,
@@ -47,6 +49,9 @@ pub struct Settings {
     /// Set by the first atomic write. Until then, `apply` follows the rules of logs from before format 13.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_atomic_writes: bool,
+    /// Set by the leader, once no server of 0.5.0 remains. See [`SettingChange::AdoptSafeDefaults`].
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_safe_defaults: bool,
 }
 
 impl Settings {
@@ -103,7 +108,7 @@ impl Default for Settings {
             host_pool: Some(ClusterName::new("default")),
             load_balancer_domain: None,
             console_url: None,
-            strict_permissions: false,
+            has_upgrade_grants: false,
             encrypted_disks: false,
             cpu_overcommit_percent: None,
             accepted_differences: BTreeSet::new(),
@@ -113,6 +118,7 @@ impl Default for Settings {
             restarts_sources: false,
             has_higher_limits: false,
             has_atomic_writes: false,
+            has_safe_defaults: false,
         }
     }
 }
@@ -125,6 +131,7 @@ pub enum SettingChange {
     AnyRegion(bool),
     Aws(aws::AwsChange),
     ConsoleUrl(Option<String>),
+    /// See [`Settings::has_upgrade_grants`].
     StrictPermissions(bool),
     EfsExport(Option<String>),
     EfsAssumptions(std::collections::BTreeSet<efs::Assumption>),
@@ -134,4 +141,6 @@ pub enum SettingChange {
     EncryptedDisks(bool),
     CpuOvercommitPercent(Option<u32>),
     AcceptedDifferences(BTreeSet<String>),
+    /// Gives the resources of earlier versions the protections that new ones get.
+    AdoptSafeDefaults,
 }

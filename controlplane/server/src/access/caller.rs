@@ -12,6 +12,7 @@ use roadstead_core::state::principal::Principal;
 use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo, UdsConnectInfo};
 use tonic::{Extensions, Request, Status};
 
+use crate::convert::name;
 use crate::pki::renewal::CertificateRejection;
 use crate::pki::{Holder, cluster_label};
 
@@ -45,27 +46,28 @@ impl Caller {
         matches!(self, Self::Holder(holder) if matches!(holder.role, Role::Operator | Role::User))
     }
 
-    /// Rejects an agent that registers outside the cluster of its join token. An admin may have moved its host since.
+    /// Rejects an agent that registers outside the cluster for which it joined. An admin may have moved its host since.
     pub(crate) fn check_cluster(
         &self,
         state: &ClusterState,
         instance: &InstanceRegistration,
     ) -> Result<(), Status> {
-        let Self::Holder(Holder {
-            cluster: Some(label),
-            ..
-        }) = self
-        else {
+        let Self::Holder(holder) = self else {
             return Ok(());
         };
+
+        // A certificate from before 0.6.0 may name no cluster.
+        let own = holder.cluster.clone();
+        let own = own.unwrap_or_else(|| cluster_label(&name::cluster(None)));
         let known = state.container_instances.get(&instance.id);
-        if *label == cluster_label(&instance.cluster)
+        if own == cluster_label(&instance.cluster)
             || known.is_some_and(|known| known.cluster == instance.cluster)
         {
             return Ok(());
         }
+
         Err(Status::permission_denied(format!(
-            "this host joined with a token for another cluster than {0}; set the agent's cluster to the token's, or run `ctl agent delete` \
+            "this host joined for another cluster than {0}; set the agent's cluster to that one, or run `ctl agent delete` \
              and join with a token from `ctl token create --role agent --cluster {0}`",
             instance.cluster
         )))

@@ -3,27 +3,30 @@
 //! Direct calls, writes and automations all use these functions, so no path can need less than another.
 
 use roadstead_core::id::{ClusterName, RoleName, SecretName, TaskId};
-use roadstead_core::state::document::file_system::{FileSystem, Storage};
 use roadstead_core::state::document::kms::key_arn;
-use roadstead_core::state::document::user::OperatorRole::{Admin, Operator};
-use roadstead_core::state::document::{self, DocumentKind};
+use roadstead_core::state::document::user::OperatorRole::{Admin, Operator, Viewer};
 use roadstead_core::state::principal::Session;
 use roadstead_core::state::priority::Priority;
 use roadstead_core::state::sealed::Sealed;
 use roadstead_core::state::secret::{Source, ValueSourceError, secret_behind_parameter};
 use roadstead_core::state::task::{NewTask, Task};
-use roadstead_core::state::task_definition::{ContainerDefinition, NewTaskDefinition, Reach};
-use roadstead_core::{ClusterState, Rejection, arn};
+use roadstead_core::state::task_definition::{
+    ContainerDefinition, HostAccess, NewTaskDefinition, Reach, TaskDefinition,
+};
+use roadstead_core::{ClusterState, Rejection, arn, delegation};
 use roadstead_proto::ecs::{EnvironmentFile, TaskOverride};
 use roadstead_wire::protocol::Service;
 
-use super::grant::MinimumRole::{Global, InAnyCluster, InCluster, Owner};
+use super::grant::MinimumRole::{Global, InCluster, Owner, WhereUsed};
 use super::permission::{self, Denial, Permission};
 use super::task_role::{role, role_arn};
 use crate::convert::task::is_execute_enabled;
 
 pub(crate) const USE_HOST: &str = "roadstead:UseHost";
 pub(crate) const USE_CRITICAL_PRIORITY: &str = "roadstead:UseCriticalPriority";
+pub(crate) const JOIN_SECURITY_GROUP: &str = "roadstead:JoinSecurityGroup";
+pub(crate) const PASS_ROLE: &str = "iam:PassRole";
+pub(crate) const PULL_IMAGE: &str = "ecr:BatchGetImage";
 pub(crate) const GET_SECRET: &str = "secretsmanager:GetSecretValue";
 
 /// The roles and environment files that a request puts in place of the task definition's.
@@ -69,15 +72,25 @@ impl<'a> Overrides<'a> {
     }
 
     pub(crate) fn to_pass(&self, state: &ClusterState) -> Vec<Permission> {
-        let minimum = if state.settings.strict_permissions {
-            Global(Admin)
-        } else {
-            InAnyCluster(Operator)
-        };
         let roles = self.task.into_iter().chain(self.execution);
-        roles
-            .map(|role| Permission::new("iam:PassRole", role_arn(state, role), minimum))
-            .collect()
+        roles.map(|role| to_pass(state, role)).collect()
+    }
+}
+
+/// A role can have any permission, so only an admin may pass it, unless it is delegated to a cluster.
+fn to_pass(state: &ClusterState, name: &str) -> Permission {
+    let local = role(state, name).filter(|_| !state.is_aws_role(name));
+    let owner = local.and_then(|role| delegation::in_tags(&role.tags));
+    let minimum = match owner {
+        Some(_) => Owner(Operator),
+        None => Global(Admin),
+    };
+    Permission {
+        owner,
+        ..Permission::new(PASS_ROLE, role_arn(state, name), minimum).because(&format!(
+            "an admin can allow it in a policy, or tag the role with {}=CLUSTER",
+            delegation::TAG
+        ))
     }
 }
 
@@ -116,21 +129,59 @@ fn to_use_priority(content: &NewTaskDefinition) -> Option<Permission> {
         .then(|| permission.because("a critical task can displace the tasks of other services"))
 }
 
-/// Like [`to_launch`], once the cluster is known. A pre-stop command needs the same permission as any other command in a running task.
+/// Like [`to_launch`], for a registered revision in a cluster.
 pub(crate) fn to_launch_in(
     state: &ClusterState,
     cluster: &ClusterName,
-    content: &NewTaskDefinition,
+    definition: &TaskDefinition,
     overrides: Overrides<'_>,
 ) -> Vec<Permission> {
+    let content = &definition.content;
+    // A pre-stop command needs the same permission as any other command in a running task.
     let pre_stop = content
         .has_pre_stop()
         .then(|| to_execute_in_any_task(state, cluster));
+
     let needs = to_launch(state, content, overrides).into_iter();
     needs
+        .chain([to_read(state, definition)])
         .map(|need| need.in_cluster(state, cluster))
         .chain(pre_stop)
         .collect()
+}
+
+/// A task shows its revision's values to whoever starts it.
+fn to_read(state: &ClusterState, definition: &TaskDefinition) -> Permission {
+    let arn = state.arns().task_definition(&definition.id);
+    let permission = Permission::new("ecs:DescribeTaskDefinition", arn, WhereUsed(Viewer));
+    permission.at_cluster_boundary().because(&format!(
+        "none of your clusters uses this revision, and an admin can give it to one with the tag {}=CLUSTER",
+        delegation::TAG
+    ))
+}
+
+/// A member of a security group passes every rule that names the group, also in other clusters.
+pub(crate) fn to_join_groups(
+    state: &ClusterState,
+    cluster: &ClusterName,
+    groups: &[String],
+) -> Vec<Permission> {
+    let foreign = groups
+        .iter()
+        .filter(|id| !delegation::has_security_group(state, cluster, id));
+    let to_join = |id: &String| {
+        let arn = state.arns().of("ec2", &format!("security-group/{id}"));
+        let permission = Permission::new(JOIN_SECURITY_GROUP, arn, Global(Operator));
+        let reason = format!(
+            "no service of cluster {cluster} is in this group, and a global operator can tag it with {}={cluster}",
+            delegation::TAG
+        );
+        permission
+            .at_cluster_boundary()
+            .in_cluster(state, cluster)
+            .because(&reason)
+    };
+    foreign.map(to_join).collect()
 }
 
 pub(crate) fn to_execute_in_any_task(state: &ClusterState, cluster: &ClusterName) -> Permission {
@@ -151,9 +202,9 @@ pub(crate) fn to_execute(state: &ClusterState, task: &Task) -> Vec<Permission> {
         .collect()
 }
 
-/// With strict permissions, `enableExecuteCommand` applies to every caller, as it does in ECS.
+/// `enableExecuteCommand` applies to every caller, as it does in ECS.
 pub(crate) fn check_execute_is_enabled(state: &ClusterState, task: &Task) -> Result<(), Rejection> {
-    if is_execute_enabled(state, task) || !state.settings.strict_permissions {
+    if is_execute_enabled(state, task) {
         return Ok(());
     }
     let advice = match state.service_of(task).map(|service| &service.id.service) {
@@ -199,42 +250,33 @@ pub(crate) fn use_host(setting: &str) -> Permission {
 }
 
 fn to_reach_host(state: &ClusterState, content: &NewTaskDefinition) -> Vec<Permission> {
-    let is_strict = state.settings.strict_permissions;
-    // A direct mount of their export would bypass their policies.
-    let has_nfs_file_systems = || {
-        let systems = document::readable::<FileSystem>(state);
-        let local = systems
-            .iter()
-            .filter(|system| system.storage == Storage::Local);
-        state.settings.efs.export.is_some()
-            || local.count() < state.documents_of(DocumentKind::FileSystem).count()
+    let to_reach = |access: HostAccess| {
+        let permission = use_host(&access.setting);
+        // These two have resources of their own, so that a policy can allow them without giving away the whole host.
+        let limited_to = |part| Permission {
+            resource: state.arns().of("roadstead", part),
+            ..permission.clone()
+        };
+        match access.reach {
+            Reach::Network => limited_to("host/network"),
+            Reach::Nfs => limited_to("host/nfs"),
+            Reach::ProjectFolder(cluster) => Permission {
+                role: Owner(Operator),
+                owner: Some(cluster),
+                ..permission
+            },
+            Reach::Mount | Reach::Root => permission,
+        }
     };
-    let found = content
-        .host_access()
-        .into_iter()
-        .filter(|access| match access.reach {
-            Reach::ProjectFolder(_) | Reach::Mount | Reach::Root => true,
-            Reach::Nfs => is_strict || has_nfs_file_systems(),
-            Reach::Network => is_strict,
-        });
-    let needs = found.map(|access| match access.reach {
-        Reach::ProjectFolder(cluster) => Permission {
-            role: Owner(Operator),
-            owner: Some(cluster),
-            ..use_host(&access.setting)
-        },
-        Reach::Mount | Reach::Root | Reach::Nfs | Reach::Network => use_host(&access.setting),
-    });
-    needs.collect()
+    content.host_access().into_iter().map(to_reach).collect()
 }
 
 fn to_pull(state: &ClusterState, container: &ContainerDefinition) -> Option<Permission> {
-    let image = state.registry.settings.own_image(&container.image);
-    let image = image.filter(|_| state.settings.strict_permissions)?;
+    let image = state.registry.settings.own_image(&container.image)?;
     let repository = state
         .arns()
         .of("ecr", &format!("repository/{}", image.repository));
-    Some(value("ecr:BatchGetImage", repository))
+    Some(value(PULL_IMAGE, repository))
 }
 
 pub(crate) fn use_key(

@@ -1,5 +1,6 @@
 //! The built-in roles (viewer, operator, admin), and where a grant of one applies.
 
+use roadstead_core::delegation::revisions;
 use roadstead_core::state::document::user::{Grant, OperatorRole};
 use roadstead_core::{ClusterState, delegation};
 
@@ -16,13 +17,15 @@ pub(crate) enum MinimumRole {
     InCluster(OperatorRole),
     /// A grant in the cluster to which the resource is delegated is enough.
     Owner(OperatorRole),
-    /// A grant in any cluster is enough. Task definitions, load balancers and images belong to no cluster, so a role in one cluster
+    /// A grant in a cluster that uses the task definition revision is enough.
+    WhereUsed(OperatorRole),
+    /// A grant in any cluster is enough. Load balancers and images belong to no cluster, so a role in one cluster
     /// may read them, and may change nothing that other clusters rely on.
     InAnyCluster(OperatorRole),
 }
 
 pub(super) fn allows(grant: &Grant, state: &ClusterState, permission: &Permission) -> bool {
-    use MinimumRole::{Anyone, Global, InAnyCluster, InCluster, Owner};
+    use MinimumRole::{Anyone, Global, InAnyCluster, InCluster, Owner, WhereUsed};
     let Permission {
         resource, owner, ..
     } = permission;
@@ -37,7 +40,10 @@ pub(super) fn allows(grant: &Grant, state: &ClusterState, permission: &Permissio
             role,
             *owner == grant.cluster || delegation::owns(state, cluster, resource),
         ),
-        (InCluster(role) | Owner(role), None) | (InAnyCluster(role), _) => (role, true),
+        (WhereUsed(role), Some(cluster)) => (role, revisions::is_used_in(state, cluster, resource)),
+        (InCluster(role) | Owner(role) | WhereUsed(role), None) | (InAnyCluster(role), _) => {
+            (role, true)
+        }
     };
     applies && grant.role >= role
 }

@@ -6,7 +6,7 @@ use roadstead_core::ClusterState;
 use roadstead_core::id::ServiceId;
 use roadstead_core::policy::{Context, Decision, RequestPrincipal};
 use roadstead_core::state::author::InfrastructureRole;
-use roadstead_core::state::document::user::OperatorRole::{self, Admin, Operator};
+use roadstead_core::state::document::user::OperatorRole::Admin;
 use roadstead_core::state::principal::Session;
 use roadstead_core::state::role::Role;
 
@@ -60,59 +60,35 @@ pub(crate) fn pass(
     role: &str,
     service: &ServiceId,
 ) -> Result<InfrastructureRole, String> {
-    // The operators of one cluster may pass task roles, but this role reaches every cluster's load balancers.
-    let minimum = if state.settings.strict_permissions {
-        Admin
-    } else {
-        Operator
-    };
-    let role = check(
-        state,
-        caller,
-        role,
-        minimum,
-        ECS,
-        state.arns().service(service),
-    )?;
+    let role = check(state, caller, role, ECS, state.arns().service(service))?;
     Ok(InfrastructureRole {
         service: service.clone(),
         session: Session::new(role, "ecs-express".to_owned()),
     })
 }
 
-/// Like [`pass`], for the role of a stack. A template can make any call with it, so no built-in role below admin may pass one.
+/// Like [`pass`], for the role of a stack.
 pub(crate) fn pass_to_stack(
     state: &ClusterState,
     caller: Actor<'_>,
     role: &str,
     stack_id: &str,
 ) -> Result<Session, String> {
-    let role = check(
-        state,
-        caller,
-        role,
-        Admin,
-        CLOUDFORMATION,
-        stack_id.to_owned(),
-    )?;
+    let role = check(state, caller, role, CLOUDFORMATION, stack_id.to_owned())?;
     Ok(Session::new(role, "AWSCloudFormation".to_owned()))
 }
 
+/// These roles reach the resources of every cluster, so no built-in role below admin may pass one.
 fn check<'a>(
     state: &'a ClusterState,
     caller: Actor<'_>,
     role: &str,
-    minimum: OperatorRole,
     recipient: &str,
     source_arn: String,
 ) -> Result<&'a Role, String> {
     let arn = role_arn(state, role);
 
-    let to_pass = [Permission::new(
-        "iam:PassRole",
-        arn.clone(),
-        Global(minimum),
-    )];
+    let to_pass = [Permission::new("iam:PassRole", arn.clone(), Global(Admin))];
     let keys = Context::from([("iam:PassedToService".to_owned(), vec![recipient.to_owned()])]);
     if caller.check(state, &to_pass, keys).is_err() {
         return Err(format!("you do not have iam:PassRole for {arn}"));

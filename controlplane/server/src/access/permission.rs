@@ -67,6 +67,8 @@ pub(crate) struct Permission {
     pub(crate) via: Option<Service>,
     /// A session of the task's execution role. If that has the permission, the caller does not need it.
     pub(crate) execution_role: Option<Session>,
+    /// Only the operators of single clusters need it. AWS has no such check, so policies that were written for AWS do not allow it.
+    pub(crate) is_cluster_boundary: bool,
     /// Ends the error message when the permission is missing.
     pub(crate) hint: String,
 }
@@ -81,6 +83,7 @@ impl Permission {
             owner: None,
             via: None,
             execution_role: None,
+            is_cluster_boundary: false,
             hint: String::new(),
         }
     }
@@ -88,6 +91,13 @@ impl Permission {
     pub(crate) fn in_cluster(self, state: &ClusterState, cluster: &ClusterName) -> Self {
         let cluster = Some(state.arns().cluster(cluster));
         Self { cluster, ..self }
+    }
+
+    pub(crate) fn at_cluster_boundary(self) -> Self {
+        Self {
+            is_cluster_boundary: true,
+            ..self
+        }
     }
 
     /// Says in the error message why the permission is needed.
@@ -122,12 +132,8 @@ impl<'a> Actor<'a> {
 
     /// Returns the clusters in which the user is at least an operator, or none if the user is a global operator.
     pub(crate) fn operated_clusters(self, state: &ClusterState) -> BTreeSet<ClusterName> {
-        let grants = self
-            .rights(state)
-            .into_iter()
-            .flat_map(|rights| rights.grants);
-        let operating = grants.filter(|grant| grant.role >= user::OperatorRole::Operator);
-        Option::from_iter(operating.map(|grant| grant.cluster)).unwrap_or_default()
+        self.rights(state)
+            .map_or_else(BTreeSet::new, |rights| rights.operated_clusters())
     }
 
     /// `request_keys` are the condition keys that come from the request's fields.
@@ -239,7 +245,11 @@ fn check_all(
             &permission.action,
             &permission.resource,
             &permission.cluster,
-            (permission.role, &permission.owner),
+            (
+                permission.role,
+                &permission.owner,
+                permission.is_cluster_boundary,
+            ),
             permission.via.map(Service::name),
             role,
         );
@@ -305,7 +315,8 @@ fn decide(
         via,
         ..
     } = permission;
-    if *role == MinimumRole::Anyone {
+    let is_exempt = permission.is_cluster_boundary && rights.operated_clusters().is_empty();
+    if *role == MinimumRole::Anyone || is_exempt {
         return Ok(());
     }
     let via =

@@ -2,12 +2,14 @@
 
 pub(crate) mod of_aws;
 
-use roadstead_core::id::RoleName;
+use std::collections::BTreeSet;
+
+use roadstead_core::id::{ClusterName, RoleName};
 use roadstead_core::policy::Policy;
 use roadstead_core::state::document;
 use roadstead_core::state::document::login_provider::group_grants;
 use roadstead_core::state::document::managed_policy::{ManagedPolicy, arn_of, short};
-use roadstead_core::state::document::user::{Grant, User};
+use roadstead_core::state::document::user::{Grant, OperatorRole, User};
 use roadstead_core::state::principal::Principal;
 use roadstead_core::state::role::Role;
 use roadstead_core::{ClusterState, Timestamp, arn};
@@ -22,6 +24,15 @@ pub(crate) struct Rights {
     /// Where present, these must also allow each action.
     pub(super) boundary: Option<Vec<Policy>>,
     pub(super) session_policies: Option<Vec<Policy>>,
+}
+
+impl Rights {
+    /// Returns the clusters in which the principal is at least an operator, or none for a global operator.
+    pub(super) fn operated_clusters(&self) -> BTreeSet<ClusterName> {
+        let grants = self.grants.iter();
+        let operating = grants.filter(|grant| grant.role >= OperatorRole::Operator);
+        Option::from_iter(operating.map(|grant| grant.cluster.clone())).unwrap_or_default()
+    }
 }
 
 /// Stands in for a policy that cannot be parsed, because that policy may deny something.

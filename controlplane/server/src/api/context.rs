@@ -28,6 +28,11 @@ impl Dialect {
         self == Self::Aws
     }
 
+    /// Returns the default of `enableExecuteCommand`. Users of `ctl` expect `ctl exec` to work.
+    pub(super) fn enables_exec(self) -> bool {
+        self == Self::Native
+    }
+
     /// Returns whether a resource may be removed while a service still uses it. AWS's tools delete in an order of their own, and do
     /// not retry.
     pub(super) fn forces_deletes(self) -> bool {

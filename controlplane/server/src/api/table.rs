@@ -38,7 +38,7 @@ pub(crate) mod prelude {
     pub(crate) use super::spec::{by_request, read, read_secret, same_as, write};
     pub(crate) use super::{alias, needs, on};
     pub(crate) use crate::access::grant::MinimumRole::{
-        Anyone, Global, InAnyCluster, InCluster, Owner,
+        Anyone, Global, InAnyCluster, InCluster, Owner, WhereUsed,
     };
 }
 

@@ -38,12 +38,7 @@ pub(crate) fn load_balancer_to_proto(arns: &Arns, balancer: &LoadBalancer) -> el
         security_groups: settings.security_groups.clone(),
         addresses: settings.addresses.iter().map(ToString::to_string).collect(),
         web_acl_id: settings.web_acl.clone(),
-        ip_address_type: Some(
-            settings
-                .ip_address_type
-                .clone()
-                .unwrap_or_else(|| "ipv4".into()),
-        ),
+        ip_address_type: Some(settings.address_type().to_owned()),
         ..elb::LoadBalancer::default()
     }
 }

@@ -114,6 +114,10 @@ pub(crate) fn metadata(
         version: Some(parameter.version.into()),
         tier: Some(tier(parameter)),
         data_type: Some(data_type(parameter)),
-        key_id: parameter.declared.key_id.clone(),
+        // Versions before 0.6.0 stored a missing key without using it.
+        key_id: parameter.declared.key_id.clone().filter(|key| {
+            parameter.value.kms_key.is_some()
+                || roadstead_core::state::document::kms::is_aws_managed(key)
+        }),
     }
 }

@@ -68,7 +68,10 @@ pub(crate) fn to_proto(state: &ClusterState, service: &Service) -> ecs::Service 
             .then(|| count(spec.health_check_grace_period_seconds)),
         ..ecs::Service::default()
     };
-    settings::describe(&spec.settings, described)
+    ecs::Service {
+        enable_execute_command: Some(spec.allows_exec()),
+        ..settings::describe(&spec.settings, described)
+    }
 }
 
 /// Returns the placement strategy only if the user set one. Terraform would treat a reported default as drift.

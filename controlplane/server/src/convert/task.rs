@@ -190,7 +190,7 @@ fn attribute(name: &str, value: Option<String>) -> Option<ecs::Attribute> {
 /// A service's setting also applies to the tasks that are already running.
 pub(crate) fn is_execute_enabled(state: &ClusterState, task: &Task) -> bool {
     match state.service_of(task) {
-        Some(service) => service.spec.settings.execute_command == Some(true),
+        Some(service) => service.spec.allows_exec(),
         None => task.settings.execute_command,
     }
 }

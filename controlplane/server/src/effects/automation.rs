@@ -7,11 +7,11 @@ use roadstead_core::automation::services_changed_by;
 use roadstead_core::id::{ServiceId, VolumeId};
 use roadstead_core::policy::Context;
 use roadstead_core::state::author::{Author, Automation};
-use roadstead_core::state::document;
 use roadstead_core::state::document::alarm::Alarm;
 use roadstead_core::state::document::code_deploy::DeploymentGroup;
 use roadstead_core::state::document::event_rule::{EventRule, Target};
 use roadstead_core::state::document::user::OperatorRole::Operator;
+use roadstead_core::state::document::{self, DocumentKind};
 use roadstead_proto::ecs::RunTaskRequest;
 use serde_json::Value;
 
@@ -43,7 +43,7 @@ pub(crate) fn authorize_with(
     check: &dyn Fn(&Author) -> Result<(), ApiError>,
 ) -> Result<(), String> {
     let Some(author) = state.authors.get(automation) else {
-        return Ok(());
+        return check_without_author(state);
     };
     let name = author.identity();
     let cause = if author.is_deleted(state) {
@@ -60,6 +60,17 @@ pub(crate) fn authorize_with(
         "{cause}. An admin can give it another author with `ctl operator take-over {}`",
         roadstead_core::state::document::user::shell_word(&name)
     ))
+}
+
+/// Versions before 0.4.0 recorded no author. It was an admin only if there are no other users.
+fn check_without_author(state: &ClusterState) -> Result<(), String> {
+    if state.documents_of(DocumentKind::User).next().is_none() {
+        return Ok(());
+    }
+    Err(
+        "it has no author. An admin can give it one with `ctl operator take-over --unowned`"
+            .to_owned(),
+    )
 }
 
 /// Checks that an actor has the permissions that an automation needs. An automation that cannot be read does nothing.
@@ -110,26 +121,37 @@ pub(crate) fn check_run(
     actor: Actor<'_>,
     request: &RunTaskRequest,
 ) -> Result<(), Denial> {
+    actor.check(
+        state,
+        &to_run(state, request),
+        tag_keys(tags(&request.tags)),
+    )
+}
+
+pub(super) fn to_run(state: &ClusterState, request: &RunTaskRequest) -> Vec<Permission> {
     let cluster = name::cluster(request.cluster.as_deref());
     // Without a revision nothing starts, and the run reports that.
     let Ok(definition) = scheduled::revision(state, &cluster, request.task_definition.as_deref())
     else {
-        return Ok(());
+        return Vec::new();
     };
+
     let own = Permission::new(
         "ecs:RunTask",
         state.arns().task_definition(&definition.id),
         InCluster(Operator),
     );
     let overrides = Overrides::from_request(request.overrides.as_ref());
+    let network = request.network_configuration.as_ref();
+    let network = network.and_then(|network| network.awsvpc_configuration.as_ref());
+    let groups = network.map_or(&[][..], |network| &network.security_groups);
+
     let mut needs = vec![own.in_cluster(state, &cluster)];
     needs.extend(container::to_launch_in(
-        state,
-        &cluster,
-        &definition.content,
-        overrides,
+        state, &cluster, definition, overrides,
     ));
-    actor.check(state, &needs, tag_keys(tags(&request.tags)))
+    needs.extend(container::to_join_groups(state, &cluster, groups));
+    needs
 }
 
 /// Checks the delivery of one event to a rule's target.

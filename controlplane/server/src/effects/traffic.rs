@@ -219,14 +219,11 @@ impl Route {
 
     /// Returns whether a route that no service uses needs a permission all the same.
     fn is_reserved(&self, state: &ClusterState) -> bool {
-        let is_strict = state.settings.strict_permissions;
         match self {
             Self::TargetGroup(name) => state.target_groups.values().any(|group| {
-                let elsewhere = &group.spec.elsewhere;
-                elsewhere.failover.as_ref() == Some(name)
-                    || group.name == *name && (is_strict || !elsewhere.registered.is_empty())
+                group.name == *name || group.spec.elsewhere.failover.as_ref() == Some(name)
             }),
-            Self::Registry(_) => is_strict,
+            Self::Registry(_) => true,
             Self::Name { .. } => false,
         }
     }

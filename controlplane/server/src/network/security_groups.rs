@@ -1,8 +1,8 @@
 //! Computes security group membership and the subset that each host needs.
 //!
 //! As in a VPC, tasks, load balancers and hosts (with their bridges) are in the default group unless they specify one.
-//! An unknown group is also treated as the default, because files written for AWS refer to groups that only exist
-//! there.
+//! A service from before 0.6.0 can name a group that does not exist. It stays in the default group until its next deployment,
+//! which is rejected without a real group.
 
 mod host_ports;
 mod in_force;
@@ -183,7 +183,7 @@ impl SecurityGroups {
         }
         let (name, named) = (&service.id.service, service.spec.settings.security_groups());
         let unknown = named.iter().filter(|id| !self.rules.contains_key(*id));
-        let unknown = unknown.map(|id| format!("Service {name} names security group {id:?}, which does not exist; the default group acts in its place."));
+        let unknown = unknown.map(|id| format!("Service {name} names security group {id:?}, which does not exist. Its tasks are in the default group, and it cannot be deployed until you replace that ID."));
         let subnets = service.spec.settings.subnets();
         let groups = Vec::from_iter(self.effective(self.subnets.vpc(subnets), named));
         let ports = service.spec.load_balancers.iter().flat_map(|balancer| {

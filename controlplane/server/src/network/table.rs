@@ -27,6 +27,7 @@ const PRIVATE: [&str; 7] = [
 pub(crate) fn adapt(table: &mut Table, state: &ClusterState, node: &NodeId) {
     adapt_targets(table, state, node);
     keep_internal(table, state);
+    super::ipv6::restrict(table, state);
     SecurityGroups::restrict_listeners(table, state, host_of(state, node).as_ref());
 }
 

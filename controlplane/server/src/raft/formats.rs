@@ -69,6 +69,20 @@ impl Formats {
         self.0.lock().values().any(|format| older.contains(format))
     }
 
+    /// Returns whether each of these members has answered, and knows the command.
+    pub(super) fn is_known_to(
+        &self,
+        mut members: impl Iterator<Item = MemberId>,
+        command: &Command,
+    ) -> bool {
+        let formats = self.0.lock();
+        members.all(|id| {
+            formats
+                .get(&id)
+                .is_some_and(|format| unknown_to(*format, command).is_none())
+        })
+    }
+
     /// Rejects the commands if an older member would misread any of them.
     pub(super) fn check(&self, commands: &[Command]) -> Result<(), Rejection> {
         for (id, format) in self.0.lock().iter() {

@@ -43,6 +43,9 @@ pub trait Log: Send + Sync + 'static {
     /// Returns a state that holds every write acknowledged before the call.
     fn read(&self) -> impl Future<Output = Result<Arc<ClusterState>, RaftError>> + Send;
 
+    /// Returns whether it is certain that no member would misread the command.
+    fn is_known_to_all(&self, command: &Command) -> bool;
+
     /// Returns the current leader.
     fn leadership(&self) -> Leadership;
 
@@ -86,6 +89,10 @@ impl Log for Node {
 
     async fn read(&self) -> Result<Arc<ClusterState>, RaftError> {
         self.read().await
+    }
+
+    fn is_known_to_all(&self, command: &Command) -> bool {
+        self.is_known_to_all(command)
     }
 
     fn leadership(&self) -> Leadership {

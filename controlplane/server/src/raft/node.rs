@@ -314,6 +314,17 @@ impl Node {
         self.formats.check(commands)
     }
 
+    /// Unlike [`Self::check_formats`], this assumes that a member which has never answered runs the last release.
+    pub(crate) fn is_known_to_all(&self, command: &Command) -> bool {
+        let metrics = self.raft.metrics().borrow().clone();
+        let members = metrics.membership_config.nodes().map(|(id, _)| *id);
+        roadstead_core::format::unknown_to(roadstead_core::format::MIN_RUNNING_FORMAT, command)
+            .is_none()
+            || self
+                .formats
+                .is_known_to(members.filter(|id| *id != metrics.id), command)
+    }
+
     pub(crate) fn id(&self) -> MemberId {
         self.id
     }

@@ -3,29 +3,18 @@ use std::time::Duration;
 use super::*;
 
 #[test]
-fn an_upgrade_does_not_take_the_hosts_role_from_tasks() {
-    use crate::agent::{record, record_path};
+fn tasks_with_their_own_network_cannot_use_the_hosts_role_by_default() {
+    let mut settings = Settings::default();
+    assert_eq!(
+        settings.resolve().unwrap().metadata_access,
+        MetadataAccess::HostNetwork
+    );
 
-    let (new, upgraded) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    std::fs::write(record_path(upgraded.path()), "").unwrap();
-    for (directory, default) in [
-        (&new, MetadataAccess::HostNetwork),
-        (&upgraded, MetadataAccess::All),
-    ] {
-        let mut settings = Settings {
-            data_dir: Some(directory.path().into()),
-            ..Settings::default()
-        };
-        for _start in 0..2 {
-            assert_eq!(settings.resolve().unwrap().metadata_access, default);
-            record(directory.path(), &settings).unwrap();
-        }
-        settings.ec2_metadata = Some("127.0.0.1:9".to_owned());
-        assert_eq!(
-            settings.resolve().unwrap().metadata_access,
-            MetadataAccess::None
-        );
-    }
+    settings.ec2_metadata = Some("127.0.0.1:9".to_owned());
+    assert_eq!(
+        settings.resolve().unwrap().metadata_access,
+        MetadataAccess::None
+    );
 }
 
 #[test]

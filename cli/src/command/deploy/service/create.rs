@@ -52,7 +52,7 @@ pub(crate) struct Create {
     /// Route a target group's traffic to a container port (repeatable).
     #[arg(long = "load-balancer", value_name = "TARGET_GROUP:CONTAINER:PORT")]
     load_balancers: Vec<String>,
-    /// Allow `ctl exec`, `cp` and `port-forward` in its tasks when strict permissions are on.
+    /// Allow `ctl exec`, `cp` and `port-forward` in its tasks. This is the default, unless --file turns it off.
     #[arg(long)]
     enable_execute_command: bool,
     #[command(flatten)]

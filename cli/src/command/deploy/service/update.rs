@@ -45,7 +45,7 @@ pub(crate) struct Change {
     /// Use this flag to pick up a changed secret, or an image tag that has moved.
     #[arg(long)]
     force_new_deployment: bool,
-    /// Allow `ctl exec`, `cp` and `port-forward` in its tasks when strict permissions are on.
+    /// Allow `ctl exec`, `cp` and `port-forward` in its tasks.
     #[arg(long, conflicts_with = "disable_execute_command")]
     enable_execute_command: bool,
     /// Reverse --enable-execute-command.

@@ -85,7 +85,7 @@ pub(crate) struct Run {
     /// Set the tasks' `startedBy` value, for use with `ctl task list --started-by`.
     #[arg(long)]
     started_by: Option<String>,
-    /// Allow `ctl exec`, `cp` and `port-forward` in the tasks when strict permissions are on.
+    /// Allow `ctl exec`, `cp` and `port-forward` in the tasks. This is the default, unless --file turns it off.
     #[arg(long)]
     enable_execute_command: bool,
     #[command(flatten)]

@@ -141,7 +141,7 @@ impl ClusterState {
         Arc::make_mut(&mut self.storage).bucket = bucket;
     }
 
-    pub(super) fn change_protection(
+    pub(in crate::apply) fn change_protection(
         &mut self,
         id: &VolumeId,
         change: impl FnOnce(&mut Protection),

@@ -19,7 +19,7 @@ const IDLE_TIMEOUT: &str = "idle_timeout.timeout_seconds";
 pub struct LoadBalancerSettings {
     pub subnets: Vec<String>,
     pub security_groups: Vec<String>,
-    /// Whether the groups restrict clients. False for groups that version 0.2.0 stored, until the operator confirms them.
+    /// Whether the groups restrict clients. False for groups that version 0.2.0 stored, until all servers run 0.6.0.
     #[serde(default)]
     pub enforces_security_groups: bool,
     pub internal: bool,
@@ -64,6 +64,16 @@ impl LoadBalancerSettings {
             )));
         }
         Ok(())
+    }
+
+    /// Returns its `IpAddressType`. Without one, a load balancer with subnets has AWS's default, and one from `ctl` serves all clients.
+    #[must_use]
+    pub fn address_type(&self) -> &str {
+        let default = match self.subnets.is_empty() {
+            true => "dualstack",
+            false => "ipv4",
+        };
+        self.ip_address_type.as_deref().unwrap_or(default)
     }
 
     /// `None` leaves the timeouts to each node's configuration.

@@ -119,10 +119,18 @@ fn has_tls(protocol: &ListenerProtocol) -> bool {
 }
 
 impl Listener {
-    /// Returns the policy in effect. Versions before 0.4.0 stored any name, and an unknown one restricts nothing.
+    /// Returns the policy in effect. Versions before 0.4.0 stored any name, and an unknown one gets the restrictions in its parts.
     #[must_use]
     pub fn tls_policy(&self) -> Option<TlsPolicy> {
-        TlsPolicy::find(self.attributes.ssl_policy.as_deref()?).filter(|_| has_tls(&self.protocol))
+        let name = self.attributes.ssl_policy.as_deref();
+        let name = name.filter(|name| !name.is_empty() && has_tls(&self.protocol))?;
+        let closest = match (name.contains("TLS13-1-3"), name.contains("FIPS")) {
+            (true, true) => "TLS13-1-3-FIPS-2023-04",
+            (true, false) => "TLS13-1-3-2021-06",
+            (false, true) => "TLS13-1-2-Res-FIPS-2023-04",
+            (false, false) => "TLS13-1-2-Res-2021-06",
+        };
+        Some(TlsPolicy::find(name).unwrap_or(TlsPolicy(closest)))
     }
 }
 

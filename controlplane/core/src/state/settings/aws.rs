@@ -41,11 +41,17 @@ pub struct Issuer {
 pub struct JoinGroup {
     pub account: String,
     pub name: String,
+    /// The only cluster in which its instances can register. `None` means `default`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<crate::id::ClusterName>,
 }
 
 impl fmt::Display for JoinGroup {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}/{}", self.account, self.name)
+        write!(formatter, "{}/{}", self.account, self.name)?;
+        self.cluster
+            .iter()
+            .try_for_each(|cluster| write!(formatter, ":{cluster}"))
     }
 }
 
@@ -86,7 +92,7 @@ impl AwsSettings {
             .any(|group| !(1..=MAX_GROUP_NAME_LENGTH).contains(&group.name.len()))
         {
             return Err(
-                "Write each group as ACCOUNT/NAME, such as 123456789012/agents.".to_owned(),
+                "Write each group as ACCOUNT/NAME or ACCOUNT/NAME:CLUSTER, such as 123456789012/agents.".to_owned(),
             );
         }
         let mut accounts = self

@@ -296,6 +296,14 @@ pub(crate) fn meant(name: &str) -> Option<&'static str> {
     all.find(|known| *known != name && short(known) == short(name))
 }
 
+/// Returns whether a policy of AWS exists to lock its holder out, such as `AWSDenyAll` and `AWSCompromisedKeyQuarantineV3`.
+fn is_lock_out(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    ["deny", "quarantine", "root-task/"]
+        .iter()
+        .any(|word| name.contains(word))
+}
+
 /// Returns a policy's document. AWS has many more policies, for unsupported services, and those allow nothing here.
 pub(crate) fn text(name: &str) -> Option<String> {
     let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-/".contains(&byte);
@@ -307,6 +315,10 @@ pub(crate) fn text(name: &str) -> Option<String> {
         |(_, actions)| json!({"Effect": "Allow", "Action": actions.concat(), "Resource": "*"}),
     );
     let mut statements: Vec<_> = statements.into_iter().collect();
+
+    if is_lock_out(name) {
+        statements.push(json!({"Effect": "Deny", "Action": "*", "Resource": "*"}));
+    }
 
     // Without the condition, it would read every SecureString that has the default key.
     if name == "ReadOnlyAccess" {

@@ -177,6 +177,11 @@ async fn create(api: &Api, request: CreateRepositoryRequest) -> Result<OneReposi
         &request.image_tag_mutability_exclusion_filters,
     )?;
     let state = api.read().await?;
+    if repository.encryption.encryption_type.starts_with("KMS") {
+        state
+            .settings
+            .require_encrypted_disks("encryptionConfiguration")?;
+    }
     let host = login::host(api, &state).await?;
     add(api, &repository).await?;
     Ok(OneRepository {

@@ -26,7 +26,7 @@ operations! {
         UpdateCluster: cluster::update, write(InCluster(Admin)).on(&[on::ecs::cluster]).in_cluster();
         RegisterTaskDefinition: task_definition::register,
             write(InAnyCluster(Operator)).on(&[on::ecs::family]).also(needs::to_register);
-        DescribeTaskDefinition: task_definition::describe, read(InAnyCluster(Viewer)).on(&[on::ecs::definition]);
+        DescribeTaskDefinition: task_definition::describe, read(WhereUsed(Viewer)).on(&[on::ecs::definition]);
         ListTaskDefinitions: task_definition::list, read(InAnyCluster(Viewer));
         ListTaskDefinitionFamilies: task_definition::families, read(InAnyCluster(Viewer));
         DeregisterTaskDefinition: task_definition::deregister, write(Owner(Operator)).on(&[on::ecs::definition]);

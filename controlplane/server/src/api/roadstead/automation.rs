@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use roadstead_core::state::author::{Author, Automation};
+use roadstead_core::state::author::Automation;
 use roadstead_core::state::document::user;
 use roadstead_core::state::document::user::{is_same_name, stored_name};
 use roadstead_core::state::principal::Principal;
@@ -33,24 +33,20 @@ fn authorize(api: &Api, state: &ClusterState, automation: &Automation) -> Result
 pub(super) async fn refused(api: &Api) -> Vec<(Automation, String)> {
     let own = api.clone();
     let report = move |state: &ClusterState| {
-        let refusal = |(automation, author): (&Automation, &Arc<Author>)| {
+        let can_be_refused = |automation: &Automation| {
+            let author = state.authors.get(automation);
             // `enableExecuteCommand` applies to full access too.
-            let can_be_refused =
-                !author.has_full_access() || matches!(automation, Automation::SnapshotCommand(..));
-            let is_checked = can_be_refused && automation.is_enabled(state);
-            let reason = is_checked
-                .then(|| authorize(&own, state, automation))?
-                .err()?;
-            Some((automation.clone(), reason))
+            author.is_none_or(|author| !author.has_full_access())
+                || matches!(automation, Automation::SnapshotCommand(..))
         };
-        let mut refused = Vec::from_iter(state.authors.iter().filter_map(refusal));
-
-        // The author of a deleted automation is forgotten only later.
-        if !refused.is_empty() {
-            let existing = BTreeSet::from_iter(Automation::all(state));
-            refused.retain(|(automation, _)| existing.contains(automation));
-        }
-        refused
+        let checked = Automation::all(state)
+            .into_iter()
+            .filter(|automation| can_be_refused(automation) && automation.is_enabled(state));
+        let refusal = |automation| {
+            let reason = authorize(&own, state, &automation).err()?;
+            Some((automation, reason))
+        };
+        checked.filter_map(refusal).collect()
     };
     let state = api.node.newest();
     api.services

@@ -54,7 +54,7 @@ async fn diagnose(api: &Api, _request: DiagnoseRequest) -> Result<DiagnoseRespon
             .collect();
         [
             notes,
-            permissions::findings(&state, clock::now()),
+            permissions::findings(&state),
             aws::findings(&state),
             unused::findings(&state),
         ]

@@ -260,11 +260,6 @@ fn token_of<'a>(state: &'a ClusterState, request: &JoinRequest) -> Result<&'a Jo
                 "the join token is not valid or has expired; `ctl token create` makes a new one",
             )
         })?;
-    if token.role == Role::Agent && token.cluster.is_none() && state.settings.strict_permissions {
-        return Err(Status::permission_denied(
-            "the join token has no cluster, which strict permissions require; create another with `ctl token create --role agent --cluster NAME`",
-        ));
-    }
     let role = if token.role == Role::User {
         Role::Operator
     } else {

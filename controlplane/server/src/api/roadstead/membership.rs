@@ -77,10 +77,7 @@ async fn create_token(
         let names: Vec<&str> = Role::ALL.iter().map(|role| role.name()).collect();
         Rejection::invalid(format!("role must be one of {}.", names.join(", ")))
     })?;
-    let state = api.read().await?;
-    let is_bound =
-        role == Role::Agent && (request.cluster.is_some() || state.settings.strict_permissions);
-    let cluster = is_bound.then(|| name::cluster(request.cluster.as_deref()));
+    let cluster = (role == Role::Agent).then(|| name::cluster(request.cluster.as_deref()));
     make_token(api, role, None, cluster, validity(request.valid_seconds)?).await
 }
 

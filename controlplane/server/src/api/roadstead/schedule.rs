@@ -65,6 +65,7 @@ async fn put(api: &Api, request: wire::PutScheduleRequest) -> Result<wire::Sched
     let id = id(run_task.cluster.as_deref(), request.name.as_deref())?;
     let expression = given(request.schedule_expression.as_deref(), "scheduleExpression")?;
     run_task.started_by = Some(format!("{STARTED_BY}{:.64}", id.name));
+    run_task.enable_execute_command.get_or_insert(true);
     let put = api.change(|state| {
         let known = state.schedules.get(&id);
         let mut schedule = known

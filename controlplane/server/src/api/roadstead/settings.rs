@@ -29,8 +29,9 @@ struct Setting {
 
 const MAX_VALUE_BYTES: usize = 64 << 10;
 const ISSUER: &str = "aws-issuer";
+const STRICT_PERMISSIONS: &str = "strict-permissions";
 
-const SETTINGS: [Setting; 16] = [
+const SETTINGS: [Setting; 15] = [
     Setting {
         name: "accept-differences",
         description: "Differences from AWS whose settings are stored without effect instead of rejected",
@@ -136,10 +137,13 @@ const SETTINGS: [Setting; 16] = [
         get: |state| join_list(&state.settings.aws.join_groups),
         parse: |value| {
             let groups = split_list(value).map(|text| {
-                let (account, name) = text.split_once('/').unwrap_or((text, ""));
+                let (group, cluster) = text.split_once(':').unzip();
+                let group = group.unwrap_or(text);
+                let (account, name) = group.split_once('/').unwrap_or((group, ""));
                 JoinGroup {
                     account: account.to_owned(),
                     name: name.to_owned(),
+                    cluster: cluster.map(|cluster| name::cluster(Some(cluster))),
                 }
             });
             Ok(SettingChange::Aws(AwsChange::JoinGroups(groups.collect())))
@@ -199,12 +203,6 @@ const SETTINGS: [Setting; 16] = [
             ))
         },
     },
-    Setting {
-        name: "strict-permissions",
-        description: "Whether roles, images, host networking, shells and agent tokens are restricted too",
-        get: |state| Some(state.settings.strict_permissions.to_string()),
-        parse: |value| boolean("strict-permissions", value).map(SettingChange::StrictPermissions),
-    },
 ];
 
 fn boolean(name: &str, value: Option<&str>) -> Result<bool, Rejection> {
@@ -262,6 +260,9 @@ async fn list(
 }
 
 async fn put(api: &Api, request: wire::PutSettingRequest) -> Result<wire::Setting, ApiError> {
+    if request.name() == STRICT_PERMISSIONS {
+        return confirm_strict_permissions(request);
+    }
     let Some(setting) = SETTINGS
         .iter()
         .find(|setting| setting.name == request.name())
@@ -294,4 +295,19 @@ async fn put(api: &Api, request: wire::PutSettingRequest) -> Result<wire::Settin
     // This rejects an invalid value before it reaches the log.
     let state = api.write_all(vec![command]).await?;
     Ok(setting.describe(&state))
+}
+
+/// The manual of 0.5.0 tells admins to turn these checks on. They now always apply.
+fn confirm_strict_permissions(request: wire::PutSettingRequest) -> Result<wire::Setting, ApiError> {
+    if !request.value().trim().eq_ignore_ascii_case("true") {
+        return Err(Rejection::invalid(
+            "The checks of strict-permissions cannot be turned off. Grant the missing permission instead.",
+        )
+        .into());
+    }
+    Ok(wire::Setting {
+        name: request.name,
+        value: request.value,
+        description: None,
+    })
 }

@@ -127,7 +127,6 @@ pub(super) fn describe(settings: &ServiceSettings, service: ecs::Service) -> ecs
         role_arn: settings.role.clone(),
         enable_ecs_managed_tags: Some(settings.managed_tags.unwrap_or(false)),
         propagate_tags: Some(propagate_tags.to_owned()),
-        enable_execute_command: Some(settings.execute_command.unwrap_or(false)),
         // Terraform reports drift if this is missing.
         availability_zone_rebalancing: Some(switch_to_proto(rebalancing).to_owned()),
         tags: tags_to_proto(&settings.tags),

@@ -159,7 +159,7 @@ impl SecurityGroups {
         }
     }
 
-    /// Reports listeners that admit no client, and groups from version 0.2.0 that would block clients if they were enforced.
+    /// Reports listeners that admit no client.
     pub(in crate::network) fn listener_problems(state: &ClusterState) -> Vec<String> {
         let subnets = Subnets::from_state(state);
         let blocked = state
@@ -178,29 +178,8 @@ impl SecurityGroups {
         let rules = Rules::from_state(state);
         let problem = |(listener, transport, balancer): (&Listener, Protocol, &LoadBalancer)| {
             let (name, port) = (&balancer.name, listener.port);
-            let peers: Vec<&str> = rules
-                .peers(balancer, transport, port)
-                .map(|peer| {
-                    let (Peer::Ipv4(peer)
-                    | Peer::Ipv6(peer)
-                    | Peer::Group(peer)
-                    | Peer::PrefixList(peer)) = peer;
-                    peer.as_str()
-                })
-                .collect();
-            if balancer.settings.enforces_security_groups {
-                return peers.is_empty().then(|| format!(
-                    "No security group of load balancer {name} admits any client on {} {port}. Add an ingress rule.", transport_name(transport)
-                ));
-            }
-            let admitted = if peers.is_empty() {
-                "no client".to_owned()
-            } else {
-                format!("only {}", peers.join(", "))
-            };
-            (!peers.contains(&EVERYONE[0])).then(|| format!(
-                "The security groups of load balancer {name} are not enforced, so they do not restrict port {port}. They would admit {admitted}. \
-                 To enforce them, run `ctl load-balancer update {name} --enforce-security-groups`."
+            rules.peers(balancer, transport, port).next().is_none().then(|| format!(
+                "No security group of load balancer {name} admits any client on {} {port}. Add an ingress rule.", transport_name(transport)
             ))
         };
         with_groups(state)

@@ -19,7 +19,7 @@ operations! {
     [aws(Ecs)] {
         RegisterDaemonTaskDefinition: register,
             write(InAnyCluster(Operator)).on(&[on::ecs::daemon_family]).also(needs::to_register_daemon);
-        DescribeDaemonTaskDefinition: describe, read(InAnyCluster(Viewer)).on(&[on::ecs::daemon_definition]);
+        DescribeDaemonTaskDefinition: describe, read(WhereUsed(Viewer)).on(&[on::ecs::daemon_definition]);
         ListDaemonTaskDefinitions: list, read(InAnyCluster(Viewer));
         DeleteDaemonTaskDefinition: delete, write(Global(Operator)).on(&[on::ecs::daemon_definition]);
     }

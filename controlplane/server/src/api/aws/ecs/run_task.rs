@@ -15,7 +15,13 @@ use crate::launch::{TaskLaunchRequest, check_instances, resolve, resolve_in};
 /// Maximum placement attempts when concurrent writes invalidate a placement.
 const TRIES: usize = 5;
 
-pub(super) async fn run(api: &Api, request: RunTaskRequest) -> Result<RunTaskResponse, ApiError> {
+pub(super) async fn run(
+    api: &Api,
+    mut request: RunTaskRequest,
+) -> Result<RunTaskResponse, ApiError> {
+    if api.context.dialect.enables_exec() {
+        request.enable_execute_command.get_or_insert(true);
+    }
     carry_out(api, TaskLaunchRequest::read(request)?).await
 }
 

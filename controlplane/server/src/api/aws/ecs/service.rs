@@ -1,7 +1,7 @@
 //! Operations on services.
 
 use roadstead_core::id::{ServiceId, ServiceName};
-use roadstead_core::network::vpc::{check_network_mode, check_one_vpc};
+use roadstead_core::network::vpc::{check_groups_exist, check_network_mode, check_one_vpc};
 use roadstead_core::state::document::project::{self, express};
 use roadstead_core::state::document::{DocumentId, DocumentKind};
 use roadstead_core::state::service::{OptionalSetting, RolloutConfiguration, ServiceStatus};
@@ -37,6 +37,9 @@ pub(super) async fn create(
         Rejection::client("TaskDefinition not found.").because(Cause::NoActiveTaskDefinition)
     })?;
     let mut spec = convert::spec_from_request(&request, definition)?;
+    spec.settings
+        .execute_command
+        .get_or_insert(api.context.dialect.enables_exec());
     let connect = request.service_connect_configuration.as_ref();
     spec.settings.service_connect = discovery::service_connect(&state, &cluster, connect)?;
     spec.settings.registries =
@@ -124,6 +127,10 @@ pub(in crate::api) async fn update(
     check_alarms(api, &state, &update.rollout)?;
     if let Some(network) = &update.network_configuration {
         check_one_vpc(&state, &network.subnets, &network.security_groups)?;
+    } else if update.task_definition.is_some() && !update.rolls_back
+        || request.force_new_deployment()
+    {
+        check_groups_exist(&state, service.spec.settings.security_groups())?;
     }
 
     let revision = update

@@ -119,9 +119,7 @@ fn is_same_request(existing: &LoadBalancerSettings, wanted: &LoadBalancerSetting
         |one: &[String], other: &[String]| BTreeSet::from_iter(one) == BTreeSet::from_iter(other);
     existing.internal == wanted.internal
         && existing.is_network == wanted.is_network
-        && existing.enforces_security_groups == wanted.enforces_security_groups
-        && existing.ip_address_type.as_deref().unwrap_or("ipv4")
-            == wanted.ip_address_type.as_deref().unwrap_or("ipv4")
+        && existing.address_type() == wanted.address_type()
         && same(&existing.subnets, &wanted.subnets)
         && same(&existing.security_groups, &wanted.security_groups)
 }

@@ -92,8 +92,7 @@ pub(super) async fn put(
     })
 }
 
-/// An unknown `KeyId` selects the control plane's key, and `ctl doctor` lists it, unless that would take the parameter away from a
-/// KMS key.
+/// Without a `KeyId`, a parameter keeps the KMS key that protects it.
 fn key_for(
     state: &ClusterState,
     name: &ParameterName,
@@ -105,13 +104,12 @@ fn key_for(
         .or(current.map(|current| current.kind))
         .is_none_or(|kind| kind == ParameterKind::SecureString);
     let inherited = current
-        .filter(|_| is_secure)
+        .filter(|current| is_secure && current.value.kms_key.is_some())
         .and_then(|current| current.declared.key_id.as_deref());
     match kms::resolve(state, requested.filter(|key| !key.is_empty()).or(inherited)) {
         Ok(Some(_)) if !is_secure => {
             Err(Rejection::validation("KeyId needs the type SecureString."))
         }
-        Err(_) if current.is_none_or(|current| current.value.kms_key.is_none()) => Ok(None),
         resolved => resolved,
     }
 }

@@ -1,36 +1,27 @@
-//! The findings about permissions: automations without an author, hidden host access, and the effect of strict permissions.
+//! The findings about permissions: the grants of the upgrade to 0.6.0, automations without an author, and hidden host access.
 
 use std::collections::BTreeSet;
 
-use roadstead_core::state::author::{Author, Automation};
+use roadstead_core::state::author::Automation;
 use roadstead_core::state::document;
 use roadstead_core::state::document::user::User;
-use roadstead_core::state::join::Role;
-use roadstead_core::state::principal::{Principal, Session};
-use roadstead_core::state::service::{Service, ServiceStatus};
-use roadstead_core::state::task::DesiredStatus;
 use roadstead_core::state::task_definition::Reach;
-use roadstead_core::{ClusterState, Timestamp};
+use roadstead_core::{ClusterState, arn};
+use serde_json::Value;
 
 use super::findings::{Finding, Severity};
 use super::shortened;
-use crate::access::permission::{self, Actor};
 use crate::api::roadstead::automation::of_author;
-use crate::effects::{self, automation};
+use crate::effects::upgrade;
 
 const CHECK: &str = "permissions";
-/// Bounds the pairs of a user and a service that are tried.
-const MAX_TRIALS: usize = 20_000;
 
-pub(super) fn findings(state: &ClusterState, now: Timestamp) -> Vec<Finding> {
-    let unowned = of_author(state, None)
-        .iter()
-        .map(Automation::to_string)
-        .collect();
+pub(super) fn findings(state: &ClusterState) -> Vec<Finding> {
+    let unowned = of_author(state, None);
     let mut findings = Vec::from_iter(note(
         "automations",
-        "run unchecked, because they have no author",
-        unowned,
+        "have no author, so they do not run on a control plane that has users",
+        unowned.iter().map(Automation::to_string).collect(),
         "Review them with `ctl operator take-over --unowned --dry-run`, then give them an author with `--to USER`.",
     ));
     findings.extend(note(
@@ -39,24 +30,43 @@ pub(super) fn findings(state: &ClusterState, now: Timestamp) -> Vec<Finding> {
         host_mounts(state),
         "Versions before 0.4.0 let any operator register these. Deregister those that you do not expect.",
     ));
-    let users = document::readable::<User>(state);
-    if !state.settings.strict_permissions && !users.is_empty() {
-        let rejected = rejected_if_strict(state, &users, now);
-        let effect = if rejected.is_empty() {
-            "would reject nothing that exists now".to_owned()
-        } else {
-            format!("would reject: {}", shortened(rejected).join("; "))
-        };
-        findings.push(Finding {
-            severity: Severity::Note,
-            check: CHECK,
-            about: "strict-permissions".to_owned(),
-            found: format!("is off, although the cluster has several users. It {effect}"),
-            advice: "Grant what is missing, then run `ctl setting set strict-permissions true`."
-                .to_owned(),
-        });
+
+    for user in document::readable::<User>(state) {
+        let policy = user.inline_policies.get(upgrade::POLICY);
+        findings.extend(policy.and_then(|policy| upgrade_grants("user", &user.name, policy)));
+    }
+    for role in state.roles.values() {
+        let policy = role.inline_policies.get(upgrade::POLICY);
+        findings
+            .extend(policy.and_then(|policy| upgrade_grants("role", role.name.as_str(), policy)));
     }
     findings
+}
+
+fn upgrade_grants(kind: &str, name: &str, policy: &str) -> Option<Finding> {
+    let policy: Value = serde_json::from_str(policy).ok()?;
+    let mut grants = BTreeSet::new();
+    for statement in policy["Statement"].as_array()? {
+        let action = statement["Action"].as_str()?;
+        for resource in statement["Resource"].as_array()? {
+            grants.insert(format!(
+                "{action} on {}",
+                arn::short_name(resource.as_str()?)
+            ));
+        }
+    }
+
+    let advice = format!(
+        "To withdraw them, run `aws iam delete-{kind}-policy --{kind}-name {} --policy-name {}`.",
+        document::user::shell_word(name),
+        upgrade::POLICY
+    );
+    note(
+        &format!("{kind} {name}"),
+        "got these permissions in the upgrade to 0.6.0",
+        Vec::from_iter(grants),
+        &advice,
+    )
 }
 
 fn note(about: &str, found: &str, names: Vec<String>, advice: &str) -> Option<Finding> {
@@ -79,85 +89,4 @@ fn host_mounts(state: &ClusterState) -> Vec<String> {
         accesses.any(|access| access.reach == Reach::Mount)
     });
     found.map(|definition| definition.id.to_string()).collect()
-}
-
-/// Lists the currently allowed actions that strict permissions would reject, using a copy of the state with the setting
-/// enabled.
-fn rejected_if_strict(state: &ClusterState, users: &[User], now: Timestamp) -> Vec<String> {
-    let mut strict = state.clone();
-    strict.settings.strict_permissions = true;
-    let services = state
-        .services
-        .values()
-        .filter(|service| service.status == ServiceStatus::Active);
-    let services = Vec::from_iter(services.map(AsRef::as_ref));
-    let mut rejected = Vec::new();
-    for automation in Automation::all(state) {
-        if automation::authorize(state, &automation).is_ok()
-            && automation::authorize(&strict, &automation).is_err()
-        {
-            rejected.push(format!("the {automation}"));
-        }
-    }
-    rejected.extend(rejected_deployments(state, &strict, users, &services));
-    let without_exec = services
-        .iter()
-        .filter(|service| service.spec.settings.execute_command != Some(true));
-    let mut without_exec = Vec::from_iter(without_exec.map(|service| service.id.to_string()));
-    let standalone = state.tasks.values().filter(|task| {
-        task.service.is_none()
-            && task.desired_status == DesiredStatus::Running
-            && !task.settings.execute_command
-    });
-    without_exec.extend(standalone.map(|task| format!("task {}", task.id)));
-    if !without_exec.is_empty() {
-        rejected.insert(
-            0,
-            format!(
-                "`ctl exec`, `cp` and `port-forward` in {}",
-                shortened(without_exec).join(", ")
-            ),
-        );
-    }
-    let tokens = state.join_tokens.values();
-    let tokens = tokens.filter(|token| {
-        token.role == Role::Agent && token.cluster.is_none() && now < token.expires_at
-    });
-    rejected.extend(tokens.map(|token| format!("join token {}, which has no cluster", token.id)));
-    rejected
-}
-
-fn rejected_deployments(
-    state: &ClusterState,
-    strict: &ClusterState,
-    users: &[User],
-    services: &[&Service],
-) -> BTreeSet<String> {
-    let users = users.iter().map(|user| Principal::User(user.name.clone()));
-    let roles = state
-        .roles
-        .values()
-        .map(|role| Principal::Session(Session::new(role, String::new())));
-    let principals = users
-        .chain(roles)
-        .map(|principal| permission::author(state, &principal, None));
-    let principals: Vec<Author> = principals.collect();
-    let trials = services
-        .iter()
-        .flat_map(|service| principals.iter().map(move |user| (service, user)));
-    trials
-        .take(MAX_TRIALS)
-        .filter_map(|(service, user)| {
-            let check = |state| {
-                effects::check_redeploy(state, Actor::Author(user), &service.id, &service.spec)
-            };
-            check(state).ok()?;
-            let missing = check(strict).err()?.action;
-            Some(format!(
-                "deployments of {} by {}, who lacks {missing}",
-                service.id,
-                user.identity()
-            ))
-        })
-        .collect()
 }

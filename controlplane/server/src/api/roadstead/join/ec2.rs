@@ -21,7 +21,7 @@ use crate::access::audit;
 use crate::api::Api;
 use crate::clock;
 use crate::error::ApiError;
-use crate::pki::{Holder, renewal};
+use crate::pki::{Holder, cluster_label, renewal};
 use crate::store::document;
 
 const AWS_TIMEOUT: Duration = Duration::from_secs(8);
@@ -40,7 +40,7 @@ pub(super) async fn join(
     };
     let identity = verify(&state.settings.aws, &signed).map_err(Status::permission_denied)?;
     let key = key_of(&request.certificate_signing_request)?;
-    let holder = Holder::joining(&state, Role::Agent, &request.container_instance_id);
+    let mut holder = Holder::joining(&state, Role::Agent, &request.container_instance_id);
     check_name(&state, Role::Agent, &holder.id)?;
 
     let resource = format!("instance/{}", identity.instance_id);
@@ -50,8 +50,9 @@ pub(super) async fn join(
         audit::Call::new("roadstead:Join", vec![resource]),
     );
     let admitted = async {
-        check_group(api, &state.settings.aws, &identity).await?;
-        Ok::<_, Status>(record(api, &state, &identity, &holder.id).await?)
+        let group = find_group(api, &state.settings.aws, &identity).await?;
+        record(api, &state, &identity, &holder.id).await?;
+        Ok::<_, Status>(group.cluster)
     };
     let admitted = admitted.await;
     entry.end(if admitted.is_ok() {
@@ -59,7 +60,8 @@ pub(super) async fn join(
     } else {
         audit::DENIED
     });
-    admitted?;
+    let cluster = admitted?.unwrap_or_else(|| crate::convert::name::cluster(None));
+    holder.cluster = Some(cluster_label(&cluster));
     info!(
         name = holder.id,
         instance = identity.instance_id,
@@ -106,11 +108,12 @@ fn verify(settings: &AwsSettings, signed: &SignedIdentity) -> Result<InstanceIde
     Ok(identity)
 }
 
-async fn check_group(
+/// Asks AWS for the instance's Auto Scaling group, which must be allowed to join.
+async fn find_group(
     api: &Api,
     settings: &AwsSettings,
     identity: &InstanceIdentity,
-) -> Result<(), Status> {
+) -> Result<JoinGroup, Status> {
     let (id, client) = (
         &identity.instance_id,
         api.services.config.aws_client.in_region(&identity.region),
@@ -141,20 +144,20 @@ async fn check_group(
     };
     let [name, lifecycle] = ["autoScalingGroupName", "lifecycleState"]
         .map(|field| instance[field].as_str().unwrap_or_default());
-    if !settings.join_groups.contains(&JoinGroup {
-        account: identity.account_id.clone(),
-        name: name.to_owned(),
-    }) {
+    let mut groups = settings.join_groups.iter();
+    let Some(group) =
+        groups.find(|group| group.account == identity.account_id && group.name == name)
+    else {
         return Err(Status::permission_denied(format!(
             "the group {name} of instance {id} is not in ec2-join-groups"
         )));
-    }
+    };
     if lifecycle != "InService" && !lifecycle.starts_with("Pending") {
         return Err(Status::permission_denied(format!(
             "instance {id} is {lifecycle}, not Pending or InService"
         )));
     }
-    Ok(())
+    Ok(group.clone())
 }
 
 /// Of two concurrent joins with one document, only one writes the record.

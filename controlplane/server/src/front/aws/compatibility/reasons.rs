@@ -328,18 +328,6 @@ pub(super) const INERT: &[(&str, &[&str], &[&str], &str)] = &[
     ),
     (
         "ecs",
-        &[
-            "CreateService",
-            "RunTask",
-            "StartTask",
-            "CreateDaemon",
-            "UpdateDaemon",
-        ],
-        &["enableExecuteCommand"],
-        "applies only with strict permissions",
-    ),
-    (
-        "ecs",
         &["*CapacityProvider"],
         &["managedInstancesProvider"],
         "tasks run on the hosts that you join or that a driver adds",
@@ -361,12 +349,6 @@ pub(super) const INERT: &[(&str, &[&str], &[&str], &str)] = &[
         &["PutMetricData"],
         &["StorageResolution"],
         "all metrics have a resolution of 10 seconds",
-    ),
-    (
-        "elasticloadbalancing",
-        &["CreateLoadBalancer", "SetIpAddressType"],
-        &["IpAddressType"],
-        "every load balancer host serves every listener",
     ),
     (
         "elasticloadbalancing",

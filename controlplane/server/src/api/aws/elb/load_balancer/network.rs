@@ -31,7 +31,7 @@ pub(super) fn check(state: &ClusterState, settings: &LoadBalancerSettings) -> Re
     Ok(())
 }
 
-/// Validates `IpAddressType`. Listeners accept both IPv4 and IPv6.
+/// Validates `IpAddressType`.
 pub(super) fn ip_address_type(given: Option<String>) -> Result<Option<String>, Rejection> {
     const KNOWN: [&str; 3] = ["ipv4", "dualstack", "dualstack-without-public-ipv4"];
     match given {
@@ -43,7 +43,6 @@ pub(super) fn ip_address_type(given: Option<String>) -> Result<Option<String>, R
     }
 }
 
-/// Also confirms groups that version 0.2.0 stored without enforcing them.
 pub(super) async fn set_security_groups(
     api: &Api,
     request: SetSecurityGroupsRequest,

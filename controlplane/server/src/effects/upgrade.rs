@@ -1,0 +1,181 @@
+//! Grants what users and roles did before 0.6.0 without a permission, so that their deployments and schedules keep working.
+//!
+//! The leader does this once. It writes only commands that 0.5.0 knows, so it need not wait for the other servers.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use roadstead_core::policy::Context;
+use roadstead_core::state::author::{Author, Automation};
+use roadstead_core::state::document::event_rule::EventRule;
+use roadstead_core::state::document::file_system::{FileSystem, Storage};
+use roadstead_core::state::document::user::{OperatorRole, User};
+use roadstead_core::state::document::{self, DocumentKind};
+use roadstead_core::state::principal::{Principal, Session};
+use roadstead_core::state::role::RoleChange;
+use roadstead_core::state::service::ServiceStatus;
+use roadstead_core::state::settings::SettingChange;
+use roadstead_core::{ClusterState, Command};
+use roadstead_proto::ecs::RunTaskRequest;
+use serde_json::{Value, json};
+
+use super::{automation, to_deploy, to_update};
+use crate::access::container::{PASS_ROLE, PULL_IMAGE, USE_HOST};
+use crate::access::permission::{self, Actor, Permission};
+use crate::launch::{scheduled, target};
+
+/// The name of the inline policy.
+pub(crate) const POLICY: &str = "granted-by-upgrade";
+
+/// Resources by action and cluster.
+type Grants = BTreeMap<(String, Option<String>), BTreeSet<String>>;
+
+/// Something that runs now, with everything that it needs.
+struct Use<'a> {
+    needs: Vec<Permission>,
+    /// The author of an automation. A service is in use by everyone who may update it.
+    only_by: Option<&'a Principal>,
+}
+
+pub(crate) fn decide(state: &ClusterState) -> Vec<Command> {
+    if state.settings.has_upgrade_grants {
+        return Vec::new();
+    }
+    let uses = uses(state);
+    let policy_for = |principal| {
+        let author = permission::author(state, &principal, None);
+        policy(grants(state, &author, &uses))
+    };
+
+    let mut commands = Vec::new();
+    for mut user in document::readable::<User>(state) {
+        if let Some(policy) = policy_for(Principal::User(user.name.clone())) {
+            user.inline_policies.insert(POLICY.to_owned(), policy);
+            commands.extend(document::replacement(state, &user.name, &user));
+        }
+    }
+    for role in state.roles.values() {
+        if let Some(document) = policy_for(Principal::Session(Session::new(role, String::new()))) {
+            commands.push(Command::ChangeRole {
+                name: role.name.clone(),
+                change: RoleChange::PutPolicy {
+                    name: POLICY.to_owned(),
+                    document,
+                },
+            });
+        }
+    }
+
+    // Last, so that the next leader repeats an interrupted pass.
+    commands.push(Command::ChangeSetting(SettingChange::StrictPermissions(
+        true,
+    )));
+    commands
+}
+
+fn uses(state: &ClusterState) -> Vec<Use<'_>> {
+    let services = state.services.values();
+    let services = services.filter(|service| service.status == ServiceStatus::Active);
+    let mut uses = Vec::from_iter(services.map(|service| {
+        let mut needs = vec![to_update(state, &service.id)];
+        needs.extend(to_deploy(state, &service.id.cluster, &service.spec));
+        Use {
+            needs,
+            only_by: None,
+        }
+    }));
+
+    for (automation, author) in &state.authors {
+        uses.extend(launch_of(state, automation).map(|request| Use {
+            needs: automation::to_run(state, &request),
+            only_by: Some(&author.principal),
+        }));
+    }
+    uses
+}
+
+fn launch_of(state: &ClusterState, automation: &Automation) -> Option<RunTaskRequest> {
+    match automation {
+        Automation::Schedule(id) => scheduled::read(&state.schedules.get(id)?.request).ok(),
+        Automation::RuleTarget { rule, target } => {
+            let targets = document::find::<EventRule>(state, rule).ok()??.targets;
+            let target = targets.iter().find(|other| other.id == *target)?;
+            target::run_task(target, &Value::Null, rule).ok()
+        }
+        _ => None,
+    }
+}
+
+/// Returns the missing permissions of those uses that were allowed before.
+fn grants(state: &ClusterState, author: &Author, uses: &[Use<'_>]) -> Grants {
+    let actor = Actor::Author(author);
+    let own_grants = actor.rights(state).map(|rights| rights.grants);
+    let is_operator = own_grants
+        .iter()
+        .flatten()
+        .any(|grant| grant.role >= OperatorRole::Operator);
+    let is_same = |other: &Principal| match (other, &author.principal) {
+        (Principal::Session(first), Principal::Session(second)) => first.role_id == second.role_id,
+        (first, second) => first == second,
+    };
+
+    let mut grants = Grants::new();
+    for Use { needs, .. } in uses
+        .iter()
+        .filter(|found| found.only_by.is_none_or(is_same))
+    {
+        let missing = needs.iter().filter_map(|need| {
+            let denial = actor
+                .check(state, std::slice::from_ref(need), Context::new())
+                .err()?;
+            Some((!denial.is_explicit && was_free(state, need, is_operator)).then_some(need))
+        });
+        for need in Option::<Vec<_>>::from_iter(missing).into_iter().flatten() {
+            let key = (need.action.clone(), need.cluster.clone());
+            grants
+                .entry(key)
+                .or_default()
+                .insert(granted_resource(need));
+        }
+    }
+    grants
+}
+
+/// Returns whether 0.5.0 did not ask for this permission, or gave it to every operator.
+fn was_free(state: &ClusterState, need: &Permission, is_operator: bool) -> bool {
+    match need.action.as_str() {
+        PASS_ROLE => is_operator,
+        PULL_IMAGE => true,
+        USE_HOST if need.resource.ends_with(":host/nfs") => !stores_file_systems_on_nfs(state),
+        USE_HOST => need.resource.ends_with(":host/network"),
+        _ => need.is_cluster_boundary,
+    }
+}
+
+/// A direct mount of their export would bypass their policies.
+fn stores_file_systems_on_nfs(state: &ClusterState) -> bool {
+    let systems = document::readable::<FileSystem>(state);
+    let local = systems
+        .iter()
+        .filter(|system| system.storage == Storage::Local);
+    state.settings.efs.export.is_some()
+        || local.count() < state.documents_of(DocumentKind::FileSystem).count()
+}
+
+/// A schedule follows its family, so it needs the later revisions too.
+fn granted_resource(need: &Permission) -> String {
+    match need.resource.rsplit_once(':') {
+        Some((family, _)) if family.contains(":task-definition/") => format!("{family}:*"),
+        _ => need.resource.clone(),
+    }
+}
+
+fn policy(grants: Grants) -> Option<String> {
+    let statements = Vec::from_iter(grants.into_iter().map(|((action, cluster), resources)| {
+        // A registration names no cluster, and starts nothing.
+        let condition =
+            json!({"ArnEqualsIfExists": {"ecs:cluster": cluster.as_deref().unwrap_or("*")}});
+        json!({"Effect": "Allow", "Action": action, "Resource": resources, "Condition": condition})
+    }));
+    (!statements.is_empty())
+        .then(|| json!({"Version": "2012-10-17", "Statement": statements}).to_string())
+}
