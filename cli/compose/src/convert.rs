@@ -96,6 +96,10 @@ pub fn convert(document: &Value, context: &Context) -> Result<(Project, Notes), 
         document,
         notes: &notes,
     };
+    if scope.services().next().is_none() {
+        let message = "there is no service to deploy; add one, select a profile with --profile, or delete the project with `ctl down`";
+        return Err(vec![Problem::new("services", message)]);
+    }
     if scope.services().count() > MAX_SERVICES {
         return Err(vec![Problem::new(
             "services",
@@ -111,7 +115,13 @@ pub fn convert(document: &Value, context: &Context) -> Result<(Project, Notes), 
     // Their entries are converted where a service uses them.
     top.skip(&["services", "volumes", "networks", "secrets", "configs"]);
     let mut extension = top.child("x-roadstead");
-    let networks = network::Networks::new(&scope, extension.flag("isolated") == Some(true));
+    if extension.flag("isolated") == Some(false) {
+        extension.reject(
+            "isolated",
+            "a project's network is always closed; to admit other tasks, share a named network",
+        );
+    }
+    let networks = network::Networks::new(&scope);
     let is_stored = |name: &String| secret_variables::stored_name(context, name).is_some();
     if !extension.texts("generate").iter().all(is_stored) {
         extension.reject(

@@ -3,7 +3,7 @@
 //! | step | modules |
 //! |---|---|
 //! | find the files and the variables | `sources`, `environment`, `environments`, `boundary` |
-//! | validate and interpolate each file, and expand its short syntax | `normalize`, `schema`, `variables`, `scalar`, `syntax`, `ports`, `words`, `paths` |
+//! | validate and interpolate each file, and expand its short syntax | `normalize`, `schema`, `variables`, `scalar`, `syntax`, `ports`, `paths` |
 //! | resolve `include` and `extends`, and merge the files | `project`, `merge` |
 //! | apply profiles, env files and defaults | `services` |
 //! | add the files in `roadstead.d`, and connect the application to them | `recipes`, `providers` |
@@ -29,7 +29,6 @@ mod sources;
 mod state;
 mod syntax;
 mod variables;
-mod words;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

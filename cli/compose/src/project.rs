@@ -67,6 +67,16 @@ pub struct Project {
 }
 
 impl Project {
+    pub fn is_empty(&self) -> bool {
+        self.task_definitions.is_empty()
+            && self.target_groups.is_empty()
+            && self.load_balancers.is_empty()
+            && self.services.is_empty()
+            && self.jobs.is_empty()
+            && self.schedules.is_empty()
+            && self.scaling.is_empty()
+    }
+
     pub fn to_spec(&self, prune: bool) -> ProjectSpec {
         let dependencies = BTreeSet::from_iter(self.depends_on.keys().chain(self.waits_for.keys()))
             .into_iter()

@@ -130,6 +130,11 @@ impl Files {
                     problems,
                 }
             })?;
+        if project.is_empty() && project.name.is_none() {
+            return Err(Error::InvalidInput(format!(
+                "{file} declares nothing to deploy"
+            )));
+        }
         project.name = self.project.clone().or(project.name);
         let folder = std::path::absolute(file)
             .ok()

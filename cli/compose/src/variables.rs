@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use ring::rand::SystemRandom;
 use roadstead_base::error::Error;
 use roadstead_core::state::document::project::{PRODUCTION, variables_prefix};
-use roadstead_core::state::release::configuration::Configuration;
+use roadstead_core::state::release::configuration::{Configuration, Receives};
 use roadstead_core::state::task_definition::extensions::TEMPLATE_SECRET;
+use roadstead_project::variables::template::references;
 
 use super::project::SecretValue;
 use crate::convert::{Context, secret_variables};
@@ -20,6 +21,8 @@ pub struct Loaded {
     /// Its containers have the names of their services.
     pub configuration: Configuration,
     pub secrets: BTreeMap<String, SecretValue>,
+    /// By variable: the local values of those in `--secret` that are already stored.
+    pub repeated: BTreeMap<String, Vec<String>>,
 }
 
 /// Loads the files with placeholders for the secret variables, and returns the secrets to create. A stored value is never replaced
@@ -31,6 +34,7 @@ pub fn load(
     inherited: &[&str],
 ) -> Result<Loaded, Error> {
     let (mut secrets, mut unset, mut missing) = (BTreeMap::new(), Vec::new(), Vec::new());
+    let mut repeated = BTreeMap::new();
     let variables = requested
         .iter()
         .chain(&sources.generated)
@@ -40,9 +44,9 @@ pub fn load(
         let is_requested = requested.iter().any(|other| other == variable);
         if context.secrets.contains(&name) {
             if is_requested {
-                eprintln!(
-                    "note: {variable} is already stored; change it with `ctl env set --secret {variable}`"
-                );
+                let mut values = local_values(sources, context, variable)?;
+                values.retain(|value| !value.contains(TEMPLATE_SECRET));
+                repeated.insert(variable.to_owned(), values);
             }
             continue;
         }
@@ -77,11 +81,7 @@ pub fn load(
         };
         match local_values(sources, context, variable)?.as_slice() {
             [value] if !value.contains(TEMPLATE_SECRET) => {
-                if !is_requested && context.is_preview {
-                    eprintln!(
-                        "warning: {subject}, so your local value becomes the secret {name}; the preview's code can read it"
-                    );
-                } else if !is_requested {
+                if !is_requested {
                     eprintln!("note: {subject}, so its value becomes the secret {name}");
                 }
                 secrets.insert(name, SecretValue(value.as_bytes().to_vec()));
@@ -93,10 +93,7 @@ pub fn load(
             }
             [] if !context.is_preview => missing.push(variable),
             [] => {
-                eprintln!(
-                    "warning: {subject}, and is empty in the preview; set it with `ctl env set --secret {variable} -p {}`, and deploy the preview again",
-                    context.prefix
-                );
+                missing.extend((!sources.environment.contains_key(variable)).then_some(variable));
                 unset.push((variable.to_owned(), String::new()));
             }
             _ => {
@@ -115,6 +112,11 @@ pub fn load(
     // The preview's stored copy of an env file must not have the values that it was denied.
     for lines in configuration.env_files.values_mut() {
         lines.retain(|(name, _)| unset.iter().all(|(other, _)| other != name));
+    }
+
+    if context.is_preview {
+        check_preview(sources, &configuration, &missing)?;
+        missing.clear();
     }
 
     // Production was deployed without them before, so it only gets the usual warning.
@@ -139,7 +141,48 @@ pub fn load(
         model,
         configuration,
         secrets,
+        repeated,
     })
+}
+
+/// Rejects a preview that needs a value which only production has. `secrets` are the secret variables without a value.
+fn check_preview(
+    sources: &Sources,
+    configuration: &Configuration,
+    secrets: &[&str],
+) -> Result<(), Error> {
+    let is_used = |name: &&str| {
+        let mut templates = configuration
+            .containers
+            .values()
+            .flat_map(|container| &container.templates);
+        templates
+            .any(|(own, template)| own == name || references(template).any(|other| other == *name))
+            || configuration.file_variables.contains(*name)
+    };
+    let mut names = BTreeSet::from_iter(secrets.iter().copied().filter(is_used));
+
+    // With `env_file: .env`, only the user knows which of its variables the application needs.
+    let mut containers = configuration.containers.values();
+    let needs_all = containers.any(|container| container.receives == Receives::All)
+        && sources.env_file_paths().next().is_none()
+        && configuration.env_files.is_empty();
+    let is_lost = |name: &&str| {
+        let mut unset = configuration.source.iter().flat_map(|source| &source.unset);
+        !sources.environment.contains_key(*name)
+            && !sources.generated.contains(*name)
+            && (needs_all || *name == "COMPOSE_FILE" || unset.any(|other| other == name))
+    };
+    names.extend(sources.withheld.iter().map(String::as_str).filter(is_lost));
+
+    if names.is_empty() {
+        return Ok(());
+    }
+    Err(Error::InvalidInput(format!(
+        "a preview gets none of production's values, and has no value of its own for {}\n\
+         hint: set them in .env.preview, where `NAME=` leaves one empty, or pass --secret NAME to use a value from your shell",
+        Vec::from_iter(names).join(", ")
+    )))
 }
 
 fn overrides(context: &Context) -> BTreeMap<String, String> {

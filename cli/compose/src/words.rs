@@ -1,34 +1,67 @@
-//! Splits a command as a shell splits words, without running anything.
+//! Splits a command string into arguments. No shell runs, so nothing is expanded.
 
-/// Returns the words, or `None` if a quote is unterminated.
-pub fn split(text: &str) -> Option<Vec<String>> {
+/// Splits a command in one of our own keys or flags.
+///
+/// # Errors
+/// Rejects text that needs a shell, because only its first command would run.
+pub fn split(text: &str) -> Result<Vec<String>, String> {
+    let needs_shell =
+        |what| format!("an unquoted {what} needs a shell; write sh -c 'FIRST && SECOND'");
+    let text = text.trim().replace("\\\n", "");
+
+    if let (_, Some(operator)) = split_as_compose(&text)? {
+        return Err(needs_shell(operator.to_string()));
+    }
+    if let (_, Some(_)) = split_as_compose(&text.replace('\n', ";"))? {
+        return Err(needs_shell("line break".to_owned()));
+    }
+    shlex::split(&text).ok_or_else(|| "the command has no closing quote".to_owned())
+}
+
+/// Returns the arguments, and the unquoted shell operator at which Compose stops reading, if there is one.
+pub(crate) fn split_as_compose(text: &str) -> Result<(Vec<String>, Option<char>), String> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;
-    let mut quote: Option<char> = None;
-    let mut letters = text.chars();
-    while let Some(letter) = letters.next() {
-        match (quote, letter) {
-            (Some(open), _) if letter == open => quote = None,
-            (Some('"'), '\\') => {
-                let next = letters.next()?;
-                let word = word.get_or_insert_default();
-                if !"\"\\$`".contains(next) {
-                    word.push('\\');
-                }
-                word.push(next);
+    let mut closing: Option<char> = None;
+    let mut characters = text.chars();
+    while let Some(next) = characters.next() {
+        let literal = match (closing, next) {
+            (_, '\\') if closing != Some('\'') => match characters.next() {
+                Some('n') => Some('\n'),
+                Some('t') => Some('\t'),
+                None => return Err("the command ends with a backslash".to_owned()),
+                escaped => escaped,
+            },
+            (Some(end), _) if end == next => {
+                closing = None;
+                matches!(next, '`' | ')').then_some(next)
             }
-            (Some(_), _) => word.get_or_insert_default().push(letter),
-            (None, '\'' | '"') => {
-                quote = Some(letter);
-                word.get_or_insert_default();
+            (None, ' ' | '\t' | '\r' | '\n') => {
+                words.extend(word.take());
+                continue;
             }
-            (None, '\\') => word.get_or_insert_default().push(letters.next()?),
-            (None, _) if letter.is_whitespace() => words.extend(word.take()),
-            (None, _) => word.get_or_insert_default().push(letter),
-        }
+            (None, '"' | '\'' | '`') => {
+                closing = Some(next);
+                (next == '`').then_some(next)
+            }
+            (None, '(') if word.as_ref().is_some_and(|word| word.ends_with('$')) => {
+                closing = Some(')');
+                Some(next)
+            }
+            (None, ';' | '&' | '|' | '<' | '>') => {
+                // In `2>file`, the number belongs to the operator.
+                words.extend(word.filter(|word| next != '>' || word.parse::<u32>().is_err()));
+                return Ok((words, Some(next)));
+            }
+            _ => Some(next),
+        };
+        word.get_or_insert_default().extend(literal);
+    }
+    if let Some(end) = closing {
+        return Err(format!("the command has no closing {end}"));
     }
     words.extend(word);
-    quote.is_none().then_some(words)
+    Ok((words, None))
 }
 
 #[cfg(test)]
@@ -37,12 +70,35 @@ mod tests {
 
     #[test]
     fn quotes_keep_words_together() {
-        let words = split(r#"sh -c "echo \"a b\" $X" 'c d'e "" \  end"#).unwrap();
+        let words = split(r#"sh -c "echo \"a b\" $X && b\.c" 'c d'e "" \  end"#).unwrap();
         assert_eq!(
             words,
-            ["sh", "-c", "echo \"a b\" $X", "c de", "", " ", "end"]
+            [
+                "sh",
+                "-c",
+                "echo \"a b\" $X && b\\.c",
+                "c de",
+                "",
+                " ",
+                "end"
+            ]
         );
-        assert_eq!(split("a 'b"), None);
-        assert_eq!(split("  "), Some(Vec::new()));
+        assert_eq!(
+            split("migrate \\\n  --all\n").unwrap(),
+            ["migrate", "--all"]
+        );
+        assert!(split("a 'b").is_err());
+    }
+
+    #[test]
+    fn a_second_command_is_rejected() {
+        for text in [
+            "migrate && seed",
+            "migrate; seed",
+            "migrate | tee",
+            "migrate\nseed\n",
+        ] {
+            assert!(split(text).unwrap_err().contains("sh -c"), "{text}");
+        }
     }
 }

@@ -72,6 +72,23 @@ pub fn owns(state: &ClusterState, cluster: &ClusterName, arn: &str) -> bool {
     }
 }
 
+/// Returns the cluster of the project that has sealed the value with this ARN. Whoever may change that project manages the value.
+#[must_use]
+pub fn sealed_value_owner(state: &ClusterState, arn: &str) -> Option<ClusterName> {
+    let name = arn.strip_prefix(&state.arns().of("secretsmanager", "secret:"))?;
+    let (slug, _) = name
+        .split_once("/files/")
+        .filter(|(_, hash)| project::is_sealed_value(hash))?;
+
+    let keys = state.documents_of(DocumentKind::Project);
+    let projects = keys.filter_map(|(key, _)| key.split_once(':'));
+    let mut clusters = projects.filter(|(_, name)| project::slug(name) == slug);
+    let (cluster, _) = clusters.next()?;
+    clusters
+        .all(|(other, _)| other == cluster)
+        .then(|| ClusterName::new(cluster))
+}
+
 /// Returns whether a security group is a default group, is delegated to the cluster, or has a service of the cluster as a member.
 #[must_use]
 pub fn has_security_group(state: &ClusterState, cluster: &ClusterName, id: &str) -> bool {

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use roadstead_core::state::document::project::is_sealed_value;
 use roadstead_core::state::release::Difference;
-use serde_json::{Map, Value as Json};
+use roadstead_core::state::task_definition::extensions::TEMPLATE_SECRET;
+use serde_json::{Map, Value as Json, json};
 
 /// Maximum displayed length of a value.
 const MAX_DISPLAY_LENGTH: usize = 60;
@@ -11,15 +13,71 @@ const MAX_DISPLAY_LENGTH: usize = 60;
 /// In place of a value that may be a secret.
 pub(crate) const HIDDEN: &str = "***";
 
+/// Marks a container whose command, health check or labels contain a value that is not in Git.
+pub(crate) const PRIVATE_LABEL: &str = "roadstead.private-command";
+
 /// Compares two descriptions of a resource. List elements with names or keys are matched regardless of order.
 pub(super) fn between(found: &Json, wanted: &Json) -> Vec<Difference> {
     let [mut found, mut wanted] = [found.clone(), wanted.clone()];
     remove_login_secrets(&mut found);
     remove_login_secrets(&mut wanted);
+    let has_private_command =
+        show_sealed_as_environment(&mut found) | show_sealed_as_environment(&mut wanted);
 
     let mut differences = Vec::new();
     walk("", &found, &wanted, &mut differences);
+
+    let is_command = |path: &str| {
+        ["command", "entryPoint", "dockerLabels"]
+            .iter()
+            .any(|field| path.contains(field))
+    };
+    for difference in differences
+        .iter_mut()
+        .filter(|own| has_private_command && is_command(&own.path))
+    {
+        for value in difference.from.iter_mut().chain(&mut difference.to) {
+            HIDDEN.clone_into(value);
+        }
+    }
     differences
+}
+
+/// To the user, a sealed value is an ordinary variable. Returns whether a container's command may contain one.
+fn show_sealed_as_environment(value: &mut Json) -> bool {
+    let is_sealed = |secret: &Json| {
+        let name = secret["valueFrom"].as_str().unwrap_or_default();
+        name.split_once("/files/")
+            .is_some_and(|(_, hash)| is_sealed_value(hash))
+    };
+    if let Some(Json::Array(secrets)) = value.get_mut("secrets") {
+        let sealed = Vec::from_iter(secrets.extract_if(.., |secret| is_sealed(secret)));
+        let variables = sealed
+            .iter()
+            .filter(|secret| {
+                !secret["name"]
+                    .as_str()
+                    .unwrap_or_default()
+                    .starts_with(TEMPLATE_SECRET)
+            })
+            .map(|secret| json!({"name": secret["name"], "value": secret["valueFrom"]}));
+        let plain = value["environment"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .cloned();
+        value["environment"] = plain.chain(variables).collect();
+    }
+
+    let is_marked = value.get(PRIVATE_LABEL).is_some();
+    let children = match value {
+        Json::Object(fields) => Vec::from_iter(fields.values_mut()),
+        Json::Array(items) => Vec::from_iter(items),
+        Json::Null | Json::Bool(_) | Json::Number(_) | Json::String(_) => Vec::new(),
+    };
+    children.into_iter().fold(is_marked, |found, child| {
+        show_sealed_as_environment(child) || found
+    })
 }
 
 fn remove_login_secrets(value: &mut Json) {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_core::state::release::configuration::{Ancestry, Commit, Configuration, Source};
 
+use crate::variables::FILES_INPUT;
 use crate::variables::template::INHERITED;
 
 const MAX_LISTED: usize = 8;
@@ -45,6 +46,8 @@ pub fn concerns(old: &Configuration, new: &Configuration, is_protected: bool) ->
         (None, _) => None,
     });
 
+    concerns.extend(about_files(old, new));
+
     let changed = changed_file_values(old, new);
     let files = |source: &Source| match source.env_files.join(", ").as_str() {
         "" => "the env files".to_owned(),
@@ -75,6 +78,17 @@ pub fn concerns(old: &Configuration, new: &Configuration, is_protected: bool) ->
         lost.into_iter().map(String::as_str).collect(),
     ));
     concerns
+}
+
+/// A forgotten `-f` would remove whatever that file has added, such as the HTTPS listeners.
+fn about_files(old: &Configuration, new: &Configuration) -> Option<String> {
+    let [before, after] = [old, new].map(|own| own.inputs.get(FILES_INPUT)?.template.as_ref());
+    let (before, after) = before
+        .zip(after)
+        .filter(|(before, after)| before != after)?;
+    Some(format!(
+        "the last release used `{before}`, and this one uses `{after}`"
+    ))
 }
 
 /// Describes variables that have a value now, and would have none.

@@ -3,6 +3,7 @@
 //! `ctl up` and `ctl env set` both end here, so a variable has the same effect whichever of them deploys it.
 
 pub mod container;
+pub mod sealed;
 pub mod template;
 
 use std::borrow::Cow;
@@ -20,6 +21,10 @@ use template::{INHERITED, Scope, references};
 
 /// In [`Configuration::env_files`]: the `.env` that supplies the variables of the files themselves.
 pub const PROJECT_ENV_FILE: &str = "";
+/// In [`Configuration::env_files`]: the values that came from the env files of included projects.
+pub const INCLUDED_ENV_FILE: &str = "(included)";
+/// In [`Configuration::inputs`]: the list of Compose files. No variable can have this name.
+pub const FILES_INPUT: &str = "--file";
 /// A new version of a secret changes this label, and so makes a revision that a rollback can leave.
 const SECRETS_LABEL: &str = "roadstead.secret-versions";
 /// For the values of all containers together.

@@ -100,6 +100,10 @@ impl Archive {
         packer.finish().map(Some)
     }
 
+    pub(super) fn digest(&self, scope: &Scope<'_>) -> String {
+        salted_hash(scope, &self.0)
+    }
+
     /// Packs only a directory's owner and mode. Fails if it is missing.
     pub(super) fn from_empty_directory(path: &Path, workload: &Workload) -> io::Result<Self> {
         let mut packer = Packer::new(workload);
@@ -250,6 +254,11 @@ fn too_large() -> io::Error {
     )
 }
 
+fn salted_hash(scope: &Scope<'_>, bytes: &[u8]) -> String {
+    let key = hmac::Key::new(hmac::HMAC_SHA256, scope.context.salt.as_bytes());
+    hex::encode(&hmac::sign(&key, bytes).as_ref()[..12])
+}
+
 /// Adds an archive to a container. The secrets are named by a salted hash, so a changed file causes a deployment.
 pub(super) fn upload(
     scope: &Scope<'_>,
@@ -258,12 +267,11 @@ pub(super) fn upload(
     workload: &mut Workload,
     project: &mut Project,
 ) {
-    let key = hmac::Key::new(hmac::HMAC_SHA256, scope.context.salt.as_bytes());
     let index = workload.extensions().archives.len();
     workload.extensions().archives.push(files);
     workload.uploaded_bytes += archive.0.len();
     for (number, part) in archive.0.chunks(PART_BYTES).enumerate() {
-        let hash = hex::encode(&hmac::sign(&key, part).as_ref()[..12]);
+        let hash = salted_hash(scope, part);
         let name = format!("{}{hash}", files_prefix(&scope.context.prefix));
         workload.container.secrets.push(Secret {
             name: Some(format!("/.roadstead/archives/{index}/{number:02}")),

@@ -54,10 +54,7 @@ fn process(fields: &mut Fields<'_>, workload: &mut Workload) {
 
 /// A command that asks for another user or environment must not run without it.
 fn pre_stop(mut fields: Fields<'_>, user: Option<&str>) -> Option<PreStopCommand> {
-    let command = match fields.remaining().get("command") {
-        Some(Value::Array(_)) => fields.texts("command"),
-        _ => fields.parsed("command", "a command", crate::words::split)?,
-    };
+    let command = fields.command("command")?;
     fields.one_of("privileged", &["false"]);
     fields.one_of("user", user.as_slice());
 

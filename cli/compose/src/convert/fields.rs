@@ -142,6 +142,15 @@ impl<'a> Fields<'a> {
         Some(value)
     }
 
+    /// Takes a command, written as a list or as one string.
+    pub(super) fn command(&mut self, key: &str) -> Option<Vec<String>> {
+        if self.map.get(key)?.is_array() {
+            return Some(self.texts(key));
+        }
+        let words = crate::words::split(&self.text(key)?);
+        words.map_err(|reason| self.reject(key, reason)).ok()
+    }
+
     pub(super) fn parsed<T>(
         &mut self,
         key: &str,

@@ -19,12 +19,10 @@ const DOCKER_GATEWAY: &str = "172.17.0.1";
 pub(super) struct Networks<'a> {
     /// By service.
     addresses: BTreeMap<&'a str, Ipv4Addr>,
-    /// Whether the default network is closed to the cluster's other tasks.
-    is_isolated: bool,
 }
 
 impl<'a> Networks<'a> {
-    pub(super) fn new(scope: &Scope<'a>, is_isolated: bool) -> Self {
+    pub(super) fn new(scope: &Scope<'a>) -> Self {
         let (mut addresses, mut taken) = (BTreeMap::new(), BTreeSet::new());
         for (name, _) in scope
             .services()
@@ -39,10 +37,7 @@ impl<'a> Networks<'a> {
                 Ipv4Addr::from_bits(FIRST_ADDRESS.to_bits() + offset),
             );
         }
-        Self {
-            addresses,
-            is_isolated: is_isolated || scope.context.is_copy(),
-        }
+        Self { addresses }
     }
 
     pub(super) fn convert(
@@ -136,7 +131,7 @@ impl<'a> Networks<'a> {
             own_names.extend(aliases.iter().cloned());
             workload.task_extensions().networks.push(NetworkMembership {
                 name: Some(scope.resource_name("networks", network)),
-                access: Some(self.access(scope, network).to_owned()),
+                access: Some(Self::access(scope, network).to_owned()),
                 aliases,
                 virtual_address: self.address(scope, &name, network),
             });
@@ -145,7 +140,7 @@ impl<'a> Networks<'a> {
         self.add_host_entries(scope, fields, workload);
     }
 
-    fn access(&self, scope: &Scope<'_>, network: &str) -> &'static str {
+    fn access(scope: &Scope<'_>, network: &str) -> &'static str {
         let mut fields = scope.entry("networks", network);
         if network != "default" {
             scope.report_undeclared("networks", network);
@@ -171,8 +166,7 @@ impl<'a> Networks<'a> {
         }
         match fields.flag("internal") {
             Some(true) => "internal",
-            _ if network == "default" && !self.is_isolated => "open",
-            _ => "isolated",
+            Some(false) | None => "isolated",
         }
     }
 

@@ -11,8 +11,8 @@ use serde_json::Value;
 
 use super::fields::Fields;
 use super::{Scope, deploy, order, routes};
+use crate::crontab;
 use crate::project::{Job, Project};
-use crate::{crontab, words};
 
 /// ECS needs a memory setting, and Compose does not. A container can use more than it reserves.
 const MEMORY_RESERVATION: i32 = 64;
@@ -94,12 +94,7 @@ impl Workload {
         {
             workload.kind = Kind::Job;
         }
-        workload.release_command = match extension.remaining().get("release") {
-            Some(Value::Array(_)) => extension.texts("release"),
-            _ => extension
-                .parsed("release", "true, or a command", words::split)
-                .unwrap_or_default(),
-        };
+        workload.release_command = extension.command("release").unwrap_or_default();
         let timezone = extension.text("timezone");
         match extension
             .text("schedule")

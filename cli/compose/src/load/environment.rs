@@ -41,6 +41,8 @@ pub(super) struct ServiceEnvFiles {
     pub(super) folder: PathBuf,
     /// The file that an environment has in place of `.env`.
     pub(super) replacement: Option<String>,
+    /// A preview reads `NAME.preview` in place of any other file.
+    pub(super) is_preview: bool,
     /// By path in the folder: the files of the last release.
     pub(super) stored: BTreeMap<String, Entries>,
     /// Whether the cluster has variables that can take the place of `.env`.
@@ -48,17 +50,21 @@ pub(super) struct ServiceEnvFiles {
 }
 
 impl ServiceEnvFiles {
-    /// Returns a file's path in the folder, and the file or its stored copy.
+    /// Returns a file's path, relative if it is in the folder, and the file or its stored copy.
     pub(super) fn find(
         &self,
         path: &Path,
         format: Format,
-    ) -> Result<(Option<String>, Option<EnvFile>), Error> {
-        let key = path
-            .strip_prefix(&self.folder)
-            .ok()
-            .map(|relative| relative.to_string_lossy().into_owned());
-        let is_default = key.as_deref() == Some(DEFAULT_NAME);
+    ) -> Result<(String, Option<EnvFile>), Error> {
+        let own = path.with_added_extension("preview");
+        let path = if self.is_preview && path != self.folder.join(DEFAULT_NAME) && own.is_file() {
+            &own
+        } else {
+            path
+        };
+        let key = path.strip_prefix(&self.folder).unwrap_or(path);
+        let key = key.to_string_lossy().into_owned();
+        let is_default = key == DEFAULT_NAME;
         let replacement = self.replacement.as_ref().filter(|_| is_default);
         let path = replacement.map_or_else(|| path.to_owned(), |name| self.folder.join(name));
         if !matches!(path.try_exists(), Ok(false)) {
@@ -66,7 +72,7 @@ impl ServiceEnvFiles {
         }
 
         let may_be_empty = replacement.is_some() || is_default && self.has_stored_variables;
-        let entries = key.as_ref().and_then(|key| self.stored.get(key)).cloned();
+        let entries = self.stored.get(&key).cloned();
         let file = entries
             .or(may_be_empty.then(Vec::new))
             .map(|entries| EnvFile::stored(&path, entries));

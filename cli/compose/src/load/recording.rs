@@ -9,7 +9,7 @@ use roadstead_core::state::release::configuration::{
     Configuration, ContainerVariables, Input, Origin, Receives,
 };
 use roadstead_project::variables::template::{INHERITED, escape, references};
-use roadstead_project::variables::{PROJECT_ENV_FILE, container, is_constant};
+use roadstead_project::variables::{INCLUDED_ENV_FILE, PROJECT_ENV_FILE, container, is_constant};
 use serde_json::Value;
 
 use super::Variables;
@@ -93,42 +93,13 @@ pub(super) fn configuration(
         );
     }
 
-    let applications = applications(values);
-    for (name, service) in templates.document["services"]
-        .as_object()
-        .into_iter()
-        .flatten()
-    {
-        let actual = &values.document["services"][name]["environment"];
-        let entries = service["environment"].as_object().into_iter().flatten();
-        let entries = entries.filter_map(|(key, template)| {
-            let (template, value) = (template.as_str()?, actual[key].as_str());
-            // A secret replaces the value, whose parts must not be stored.
-            let is_replaced = is_secret(key)
-                && value
-                    .iter()
-                    .all(|value| container::secrets_in(value).next().is_none());
-            let is_true = evaluate(key, template, &values.variables).as_deref() == value;
-            (is_true && !is_replaced && !is_constant(template))
-                .then(|| (key.clone(), template.to_owned()))
-        });
-
-        let receives = match (
-            recording.receivers.contains(name),
-            applications.contains(name.as_str()),
-        ) {
-            (true, _) => Receives::All,
-            (false, true) => Receives::Unmentioned,
-            (false, false) => Receives::Nothing,
-        };
-        configuration.containers.insert(
-            name.clone(),
-            ContainerVariables {
-                receives,
-                templates: entries.collect(),
-            },
-        );
-    }
+    add_containers(
+        &mut configuration,
+        &templates.document,
+        &recording.receivers,
+        values,
+        &is_secret,
+    );
 
     let mut names = Vec::from_iter(recording.referenced);
     for (name, template) in configuration
@@ -176,6 +147,60 @@ pub(super) fn configuration(
         }
     }
     configuration
+}
+
+/// Adds the templates of each service's variables, from the document of the second pass.
+fn add_containers(
+    configuration: &mut Configuration,
+    document: &Value,
+    receivers: &BTreeSet<String>,
+    values: &Pass,
+    is_secret: &dyn Fn(&str) -> bool,
+) {
+    let applications = applications(values);
+    for (name, service) in document["services"].as_object().into_iter().flatten() {
+        let receives = match (
+            receivers.contains(name),
+            applications.contains(name.as_str()),
+        ) {
+            (true, _) => Receives::All,
+            (false, true) => Receives::Unmentioned,
+            (false, false) => Receives::Nothing,
+        };
+
+        let mut templates = BTreeMap::new();
+        for (key, template) in service["environment"].as_object().into_iter().flatten() {
+            let Some(template) = template.as_str().filter(|template| !is_constant(template)) else {
+                continue;
+            };
+            let value = values.document["services"][name]["environment"][key].as_str();
+            // A secret replaces the value, whose parts must not be stored.
+            if is_secret(key)
+                && value
+                    .iter()
+                    .all(|value| container::secrets_in(value).next().is_none())
+            {
+                continue;
+            }
+
+            if evaluate(key, template, &values.variables).as_deref() == value {
+                templates.insert(key.clone(), template.to_owned());
+            } else if let Some(value) = value {
+                let lines = configuration
+                    .env_files
+                    .entry(INCLUDED_ENV_FILE.to_owned())
+                    .or_default();
+                lines.push((key.clone(), container::with_references(&escape(value))));
+            }
+        }
+        configuration.containers.insert(
+            name.clone(),
+            ContainerVariables {
+                receives,
+                templates,
+            },
+        );
+    }
 }
 
 /// Adds the variables in `pending`, those that they refer to, and their lines of the env file. The other lines are not stored.

@@ -144,12 +144,14 @@ fn fold_files(
             ((key, found), Some(recording)) if values_key == "environment" => {
                 recording
                     .receivers
-                    .extend((key.as_deref() == Some(DEFAULT_NAME)).then(|| name.to_owned()));
+                    .extend((key == DEFAULT_NAME).then(|| name.to_owned()));
                 let entries = found
                     .map(|found| found.entries().clone())
                     .filter(|entries| !entries.is_empty());
                 values.extend(entries.iter().flatten().cloned());
-                recording.env_files.extend(key.zip(entries));
+                recording
+                    .env_files
+                    .extend(entries.map(|entries| (key, entries)));
             }
             ((_, Some(found)), _) => found.parse(&[variables, &own], &mut values, state)?,
             ((_, None), _) => {}

@@ -48,6 +48,8 @@ pub struct Sources {
     pub generated: BTreeSet<String>,
     /// The cluster that the files choose for the environment.
     pub cluster: Option<String>,
+    /// The variables of production that its preview does not get.
+    pub withheld: BTreeSet<String>,
     /// What the last release has stored in the cluster.
     stored: Configuration,
     /// The stored variables, with placeholders for secrets.
@@ -84,6 +86,7 @@ pub fn is_compose(text: &str) -> bool {
 pub fn find(options: &Options) -> Result<Option<Sources>, Error> {
     let Some(base) = read(&Options {
         environment_name: None,
+        is_preview: false,
         ..options.clone()
     })?
     else {
@@ -91,7 +94,8 @@ pub fn find(options: &Options) -> Result<Option<Sources>, Error> {
     };
     let mut declared = environments::declared(&base.parsed)?;
     let name = options.environment_name.as_deref().unwrap_or(PRODUCTION);
-    if name == PRODUCTION && declared.is_empty() {
+    let is_plain = name == PRODUCTION && declared.is_empty();
+    if is_plain && !options.is_preview {
         return Ok(Some(base));
     }
     if name != PRODUCTION && !declared.is_empty() && !declared.contains_key(name) {
@@ -103,11 +107,17 @@ pub fn find(options: &Options) -> Result<Option<Sources>, Error> {
 
     // All environments share the name, even if `.env` has chosen it.
     let own = read(&Options {
-        environment_name: Some(name.to_owned()),
+        environment_name: (!is_plain).then(|| name.to_owned()),
         project_name: Some(base.name.clone().unwrap_or_else(|| base.folder_name())),
         ..options.clone()
     })?;
+    let lines = base.env_files.iter().flatten().flat_map(EnvFile::entries);
+    let withheld = lines
+        .map(|(name, _)| name.clone())
+        .filter(|_| is_plain)
+        .collect();
     Ok(own.map(|own| Sources {
+        withheld,
         name: base.name,
         cluster: declared.remove(name).flatten(),
         is_named: base.is_named,
@@ -171,6 +181,7 @@ fn read(options: &Options) -> Result<Option<Sources>, Error> {
         environment,
         generated,
         cluster: None,
+        withheld: BTreeSet::new(),
         stored: Configuration::default(),
         stored_values: Variables::new(),
         is_named: options.project_name.is_some(),
@@ -213,6 +224,45 @@ impl Sources {
             boundary.add_selected(path);
         }
         Ok(boundary)
+    }
+
+    /// Returns whether this is a preview of production, as opposed to one of another environment.
+    pub fn previews_production(&self) -> bool {
+        self.options.is_preview && file_label(&self.options) == Some("preview")
+    }
+
+    /// Keeps variables of production from the preview. `is_from_production` gets each name in the shell with its value.
+    ///
+    /// # Errors
+    /// Fails if an env file cannot be interpolated.
+    pub fn withhold(
+        &mut self,
+        is_from_production: &dyn Fn(&str, &str) -> bool,
+    ) -> Result<(), Error> {
+        let shell = &mut self.options.environment;
+        let removed = shell.extract_if(.., |name, value| is_from_production(name, value));
+        self.withheld.extend(removed.map(|(name, _)| name));
+
+        let mut state = State {
+            allow_missing: true,
+            ..State::default()
+        };
+        self.environment.clone_from(shell);
+        self.env_files.iter().try_for_each(|group| {
+            environment::add_defaults(&mut self.environment, group, &mut state)
+        })
+    }
+
+    /// Returns the flags that select these files, wherever the checkout is.
+    pub fn file_flags(&self) -> String {
+        let flags = self.parsed.iter().map(|file| {
+            let path = file.path.strip_prefix(&self.folder).ok();
+            let name = path
+                .or(file.path.file_name().map(Path::new))
+                .unwrap_or(&file.path);
+            format!("-f {}", name.display())
+        });
+        Vec::from_iter(flags).join(" ")
     }
 
     pub fn is_read_by_recipe(&self, variable: &str) -> bool {
@@ -293,9 +343,9 @@ fn disables_env_file(options: &Options) -> bool {
 
 /// Returns the name in an environment's own files. Production's files lead to its data, so its previews have others.
 fn file_label(options: &Options) -> Option<&str> {
-    match options.environment_name.as_deref()? {
-        PRODUCTION if options.is_preview => Some("preview"),
-        name => Some(name),
+    match options.environment_name.as_deref() {
+        None | Some(PRODUCTION) if options.is_preview => Some("preview"),
+        name => name,
     }
 }
 
@@ -320,7 +370,8 @@ fn default_files(
             .collect();
     }
     let mut files = Vec::new();
-    let own = file_label(options).unwrap_or("override");
+    let own = file_label(options).filter(|_| options.environment_name.is_some());
+    let own = own.unwrap_or("override");
     for names in [DEFAULT_FILES, OVERRIDE_FILES] {
         let names = names.into_iter().map(|name| name.replace("override", own));
         let mut existing = names.filter(|name| folder.join(name).is_file());

@@ -5,7 +5,8 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::paths::{self, Scope};
-use super::{Object, ports, scalar, words};
+use super::{Object, ports, scalar};
+use crate::words;
 
 #[derive(Clone, Copy)]
 pub(super) enum Syntax {
@@ -22,7 +23,7 @@ impl Syntax {
     pub(super) fn expand(self, text: &str, warnings: &mut Vec<String>) -> Result<Value, String> {
         match self {
             Self::Command => {
-                let (words, operator) = words::split(text)?;
+                let (words, operator) = words::split_as_compose(text)?;
                 if let Some(operator) = operator {
                     warnings.push(format!("the command ends at the unquoted {operator}, as in Compose; use sh -c to run all of it"));
                 }

@@ -29,6 +29,7 @@ mod submit;
 mod subset;
 pub(crate) mod target;
 pub(crate) mod up;
+mod values;
 pub(crate) mod variables;
 mod view;
 
@@ -63,7 +64,7 @@ struct Flags {
     /// Do not ask for confirmation.
     #[arg(short, long)]
     yes: bool,
-    /// Deploy to an environment or a protected project even from an older commit, another repository or another env file.
+    /// Deploy even from an older commit, another repository or other files, or without a variable of the last release.
     #[arg(long)]
     force: bool,
     /// The user has seen the plan's concerns, and has gone on.
@@ -199,7 +200,7 @@ async fn check(
     let plan = submit::plan(connection, &request).await?;
     submit::verify(&plan, flags)?;
     submit::raise_concerns(&plan, flags)?;
-    flags.has_seen_concerns = true;
+    flags.has_seen_concerns = !plan.concerns.is_empty();
 
     // Without a terminal, an unconfirmed deletion is certain to fail, so it must fail before any image is pushed.
     if flags.prune && !flags.yes && !flags.dry_run && !std::io::stdin().is_terminal() {

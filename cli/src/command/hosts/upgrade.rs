@@ -18,7 +18,7 @@ use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::progress::Progress;
 use roadstead_client::proto::console::{
-    InspectHostsRequest, RoleFacts, RoleReport, TakeOverRequest, operators_rpc,
+    Automation, InspectHostsRequest, RoleFacts, RoleReport, TakeOverRequest, operators_rpc,
 };
 use roadstead_client::proto::maintenance::order::Kind;
 use roadstead_client::proto::maintenance::{KeepProgram, SendProgram, TryProgram, UndoProgram};
@@ -137,7 +137,7 @@ async fn check_authors(connection: &Connection) -> Result<(), Error> {
         ..TakeOverRequest::default()
     };
     let response = connection.call(operators_rpc::TakeOver, &request).await?;
-    let names = Vec::from_iter(response.automations.iter().map(|found| found.name()));
+    let names = Vec::from_iter(response.automations.iter().map(Automation::name));
     if names.is_empty() {
         return Ok(());
     }

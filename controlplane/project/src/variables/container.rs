@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use roadstead_core::state::document::project::variables_prefix;
+use roadstead_core::state::document::project::{files_prefix, is_sealed_value, variables_prefix};
 use roadstead_core::state::task_definition::extensions::TEMPLATE_SECRET;
 use roadstead_proto::ecs::{ContainerDefinition, KeyValuePair, Secret};
 
@@ -33,10 +33,10 @@ pub fn only_secret(text: &str) -> Option<&str> {
         .filter(|name| placeholder(name) == text)
 }
 
-/// Replaces each placeholder with `${NAME}`.
+/// Replaces the placeholder of each secret variable with `${NAME}`.
 #[must_use]
 pub fn with_references(text: &str) -> String {
-    BTreeSet::from_iter(secrets_in(text))
+    BTreeSet::from_iter(secrets_in(text).filter(|name| !is_sealed_value(name)))
         .into_iter()
         .fold(text.to_owned(), |text, name| {
             text.replace(&placeholder(name), &format!("${{{name}}}"))
@@ -55,7 +55,6 @@ pub fn to_template(name: &str, value: &str) -> String {
 /// Leaves out the variables that use any other secret.
 #[must_use]
 pub fn read(project: &str, container: &ContainerDefinition) -> Values {
-    let prefix = variables_prefix(project);
     let plain = container.environment.iter();
     let plain = plain.filter_map(|variable| variable.name.clone().zip(variable.value.clone()));
     // In a task definition, text that looks like a placeholder is only text.
@@ -64,7 +63,7 @@ pub fn read(project: &str, container: &ContainerDefinition) -> Values {
 
     let mut in_templates = BTreeSet::new();
     for secret in &container.secrets {
-        let Some(variable) = own_variable(&prefix, secret) else {
+        let Some(variable) = own_variable(project, secret) else {
             continue;
         };
         match secret.name().strip_prefix(TEMPLATE_SECRET) {
@@ -92,10 +91,9 @@ pub fn write(
     if changes.is_empty() {
         return;
     }
-    let prefix = variables_prefix(project);
     let reference = |name: String, variable: &str| Secret {
         name: Some(name),
-        value_from: Some(format!("{prefix}{variable}")),
+        value_from: Some(secret_name(project, variable)),
     };
 
     let mut templates = container
@@ -147,16 +145,26 @@ pub fn write(
         .environment
         .sort_by(|one, other| one.name.cmp(&other.name));
     container.secrets.sort_by_cached_key(|secret| {
-        let name = own_variable(&prefix, secret).and(secret.name.clone());
+        let name = own_variable(project, secret).and(secret.name.clone());
         (name.is_none(), name)
     });
 }
 
+/// Returns the secret behind a placeholder. The hash of a sealed value starts with a digit, so no variable has that name.
+#[must_use]
+pub fn secret_name(project: &str, variable: &str) -> String {
+    match is_sealed_value(variable) {
+        true => files_prefix(project) + variable,
+        false => variables_prefix(project) + variable,
+    }
+}
+
 /// A name that starts with a slash is the path of a file.
-fn own_variable<'a>(prefix: &str, secret: &'a Secret) -> Option<&'a str> {
-    let variable = secret.value_from().strip_prefix(prefix)?;
+fn own_variable<'a>(project: &str, secret: &'a Secret) -> Option<&'a str> {
+    let (_, variable) = secret.value_from().rsplit_once('/')?;
     let is_name = variable
         .bytes()
         .all(|byte| byte.is_ascii_alphanumeric() || b"_.-".contains(&byte));
-    (is_name && !secret.name().starts_with('/')).then_some(variable)
+    let is_own = secret.value_from() == secret_name(project, variable);
+    (is_name && is_own && !secret.name().starts_with('/')).then_some(variable)
 }

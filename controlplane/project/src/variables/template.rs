@@ -49,6 +49,39 @@ pub fn references(template: &str) -> impl Iterator<Item = &str> {
         .filter(|name| !name.is_empty())
 }
 
+/// Replaces each run of literal text between the references. `replace` gets the run's value, and `None` keeps the run.
+pub(super) fn replace_literals(
+    mut template: &str,
+    replace: &mut dyn FnMut(&str) -> Option<String>,
+) -> String {
+    let mut output = String::new();
+    while !template.is_empty() {
+        let (start, end) = first_reference(template).unwrap_or((template.len(), template.len()));
+        let run = &template[..start];
+        output += replace(&run.replace("$$", "$")).as_deref().unwrap_or(run);
+        output += &template[start..end];
+        template = &template[end..];
+    }
+    output
+}
+
+/// Returns where the first reference starts and ends.
+fn first_reference(template: &str) -> Option<(usize, usize)> {
+    let mut from = 0;
+    loop {
+        let start = from + template[from..].find('$')?;
+        let after = &template[start + 1..];
+        let length = match after.strip_prefix('{') {
+            Some(inner) => closing_brace(inner)? + 2,
+            None => split_name(after).0.len(),
+        };
+        if length > 0 {
+            return Some((start, start + 1 + length));
+        }
+        from = start + 1 + usize::from(after.starts_with('$'));
+    }
+}
+
 struct Expansion<'s, 'a> {
     scope: &'s mut dyn Scope<'a>,
     output: String,

@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use http::StatusCode;
-use roadstead_core::ClusterState;
 use roadstead_core::id::ClusterName;
 use roadstead_core::policy::{self, Context, Decision, Policy, Request, RequestPrincipal};
 use roadstead_core::state::author::Author;
 use roadstead_core::state::document::user;
 use roadstead_core::state::principal::{Principal, Session};
+use roadstead_core::{ClusterState, delegation};
 use roadstead_wire::Fault;
 use roadstead_wire::protocol::{Protocol, Service};
 
@@ -172,7 +172,6 @@ pub(crate) struct Denial {
     pub(crate) message: String,
     /// A policy denies the action, as opposed to none allowing it.
     pub(crate) is_explicit: bool,
-    pub(crate) action: String,
 }
 
 impl From<Denial> for ApiError {
@@ -256,10 +255,28 @@ fn check_all(
         if !allowed.insert(key) || is_allowed_to_execution_role(state, permission)? {
             continue;
         }
-        decide(state, caller, rights, permission, &mut context)
-            .map_err(|cause| denial(state, caller, permission, cause))?;
+        let Err(cause) = decide(state, caller, rights, permission, &mut context) else {
+            continue;
+        };
+        let is_implied = cause.0 != Decision::Denied
+            && to_change_owner(state, permission)
+                .is_some_and(|other| decide(state, caller, rights, &other, &mut context).is_ok());
+        if !is_implied {
+            return Err(denial(state, caller, permission, cause));
+        }
     }
     Ok(())
+}
+
+/// A sealed value is part of its project, so the permission to change the project covers it.
+fn to_change_owner(state: &ClusterState, permission: &Permission) -> Option<Permission> {
+    let cluster = delegation::sealed_value_owner(state, &permission.resource)?;
+    let role = MinimumRole::InCluster(user::OperatorRole::Operator);
+    Some(Permission::new(
+        "roadstead:PutProject",
+        state.arns().cluster(&cluster),
+        role,
+    ))
 }
 
 /// Fails if a policy denies the action to the role. The caller's own permission cannot override that.
@@ -468,6 +485,5 @@ fn denial(
             "User: {user} is not authorized to perform: {action} on resource: {resource} {reason}{hint}"
         ),
         is_explicit,
-        action: action.clone(),
     }
 }

@@ -8,12 +8,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_core::ClusterState;
+use roadstead_core::arn;
 use roadstead_core::id::TaskId;
 use roadstead_core::release::variables;
+use roadstead_core::state::document::project::is_sealed_value;
 use roadstead_core::state::environment_file::object;
 use roadstead_core::state::secret::Source;
 use roadstead_core::state::task::Task;
 use roadstead_core::state::task_definition::extensions::expand_templates;
+use roadstead_project::variables::sealed;
 use roadstead_proto::agent::{ContainerSecrets, DesiredTask, DesiredTasks, RegistryCredentials};
 use roadstead_proto::ecs::ContainerDefinition;
 use roadstead_wire::json;
@@ -160,9 +163,32 @@ async fn of_task(
             expand_templates(&extensions.secret_templates, &mut secrets.variables)
                 .map_err(Failure::Missing)?;
         }
+        secrets
+            .variables
+            .retain(|name, _| !is_overridden(starting, container, name));
         all.push(secrets);
     }
     Ok(all)
+}
+
+/// A task's override replaces a sealed value, as it does any other ordinary variable.
+fn is_overridden(task: Option<&Task>, container: &ContainerDefinition, variable: &str) -> bool {
+    let overrides = task.iter().flat_map(|task| &task.overrides);
+    let mut names = overrides
+        .filter(|own| own.name == container.name())
+        .flat_map(|own| &own.environment);
+
+    let mut secrets = container
+        .secrets
+        .iter()
+        .filter(|secret| secret.name() == variable);
+    let mut templates = container
+        .roadstead
+        .iter()
+        .flat_map(|own| own.secret_templates.get(variable));
+    names.any(|(name, _)| name == variable)
+        && (secrets.any(|secret| is_sealed_value(arn::short_name(secret.value_from())))
+            || templates.any(|template| sealed::hashes(template).next().is_some()))
 }
 
 /// Returns the variables from a container's environment files. `environment` overrides the files, and earlier files

@@ -1,9 +1,12 @@
 //! Bind mounts. A path in the project's folder is uploaded, because the hosts do not have that folder.
 
+use std::fs::Metadata;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use roadstead_base::input;
 use roadstead_client::proto::ecs::{FileArchive, HostVolumeProperties, Volume};
+use roadstead_core::arn::name_id;
 use roadstead_core::state::task_definition::host_access::HOST_FOLDER;
 use roadstead_core::state::task_definition::may_hold_data;
 
@@ -13,6 +16,8 @@ use crate::convert::workload::Workload;
 use crate::convert::{Scope, build, items};
 use crate::dockerfile;
 use crate::project::Project;
+
+const VERSIONS_LABEL: &str = "roadstead.mount-versions";
 
 /// Returns whether a mount only puts the source code over its copy in the image, as development setups do.
 pub(super) fn is_in_image(scope: &Scope<'_>, service: &str, source: &str, target: &str) -> bool {
@@ -67,6 +72,9 @@ pub(super) fn convert(
             "",
             format!("{copy} does not mount a path outside the project's folder"),
         );
+    }
+    if relative.is_none() && source.starts_with(&context.folder) {
+        note_version(scope, &mount, source, is_written, workload);
     }
     let host_path = relative.map_or_else(
         || source.to_owned(),
@@ -150,6 +158,40 @@ pub(super) fn convert(
         });
     }
     attach(volume, &mount, workload);
+}
+
+/// Makes a change to a path that is mounted in place cause a deployment, as a changed upload does.
+fn note_version(
+    scope: &Scope<'_>,
+    mount: &Mount<'_>,
+    source: &Path,
+    is_written: bool,
+    workload: &mut Workload,
+) {
+    let version = if is_written {
+        // The application may change the file's content. A container keeps the old file after the user has replaced it.
+        let file = source.metadata().ok().filter(Metadata::is_file);
+        file.map(|file| file.ino().to_string())
+    } else {
+        match Archive::from_path(source, true, &[], &scope.context.boundary, workload) {
+            Ok(archive) => archive.map(|archive| archive.digest(scope)),
+            Err(problem) => {
+                let remark = format!(
+                    "`ctl up` does not notice changes to it, because {problem}; run `ctl restart` after one"
+                );
+                return mount.fields.remark("", remark);
+            }
+        }
+    };
+
+    if let Some(version) = version {
+        let label = workload
+            .container
+            .docker_labels
+            .entry(VERSIONS_LABEL.to_owned())
+            .or_default();
+        *label = name_id(&format!("{label}{version}"));
+    }
 }
 
 /// Operators can mount only the paths directly inside a delegated project's folder, so each mount gets one there. A mount inside a

@@ -7,7 +7,9 @@ use roadstead_base::error::Error;
 use roadstead_core::state::release::configuration::{Configuration, Source};
 use roadstead_project::variables::{PROJECT_ENV_FILE, container};
 
-use super::{PROJECT_NAME, Sources, default_env_file, disables_env_file, flag_or_variable};
+use super::{
+    PROJECT_NAME, Sources, default_env_file, disables_env_file, file_label, flag_or_variable,
+};
 use crate::load::environment::{self, EnvFile, ServiceEnvFiles};
 use crate::load::paths::Scope;
 use crate::load::project::{self, Loader};
@@ -223,11 +225,8 @@ impl Sources {
         state.boundary.clone_from(boundary);
         state.env_files = ServiceEnvFiles {
             folder: self.folder.clone(),
-            replacement: self
-                .options
-                .environment_name
-                .as_ref()
-                .map(|_| default_env_file(&self.options)),
+            replacement: file_label(&self.options).map(|_| default_env_file(&self.options)),
+            is_preview: self.options.is_preview,
             stored: self.stored.env_files.clone(),
             has_stored_variables: !self.stored.variables.is_empty(),
         };

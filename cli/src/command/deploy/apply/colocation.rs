@@ -179,11 +179,10 @@ pub(super) async fn pin(
             [] => emptiest(&candidates),
             [host] => Some(host.to_owned()),
             _ => {
-                eprintln!(
-                    "warning: {} should share files, but already have data on different hosts; select one with a `node.hostname` constraint",
+                return Err(Error::InvalidInput(format!(
+                    "{} must share files, but already have data on different hosts; select one with a `node.hostname` constraint",
                     families.join(", ")
-                );
-                None
+                )));
             }
         };
         if host.is_some()

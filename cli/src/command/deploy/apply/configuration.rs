@@ -10,8 +10,11 @@ use roadstead_compose::project::Project;
 use roadstead_compose::project::record::Record;
 use roadstead_core::arn::name_id;
 use roadstead_core::state::document::project::slug;
-use roadstead_core::state::release::configuration::{Configuration, Source, Variable};
-use roadstead_project::variables::{Variables, key};
+use roadstead_core::state::release::configuration::{
+    Configuration, Input, Origin, Source, Variable,
+};
+use roadstead_project::variables::template::escape;
+use roadstead_project::variables::{FILES_INPUT, Variables, key};
 
 use super::git;
 use super::target::Target;
@@ -45,10 +48,63 @@ pub(super) async fn fetch(target: &Target) -> Result<Stored, Error> {
             .retain(|_, variable| matches!(variable, Variable::Plain(_)));
         configuration.source = None;
     }
+
+    // Before 0.6.0, a preview stored a copy of production's `.env`.
+    let has_production_file = configuration
+        .source
+        .iter()
+        .any(|source| source.env_files == [".env"]);
+    if has_production_file && target.preview.is_some() && target.environment.is_none() {
+        configuration.env_files.clear();
+    }
     Ok(Stored {
         configuration,
         secret_variables: response.secret_variables,
     })
+}
+
+/// Keeps production's values in the shell from its preview, unless `--secret` names them.
+pub(super) async fn withhold_production(
+    target: &Target,
+    sources: &mut Sources,
+    secrets: &[String],
+    named: &[String],
+) -> Result<(), Error> {
+    let production = parse(&target.require_configuration(&target.base).await?)?;
+    let variables = Variables {
+        project: &target.base,
+        configuration: &production,
+        secrets: &BTreeSet::new(),
+    };
+    let lines = BTreeMap::from_iter(production.env_files.values().flatten().cloned());
+
+    // A variable in other fields than `environment`, such as an image's tag, is the same in a preview of the deployed commit.
+    let is_same = |name: &str, value: &str| {
+        let own = variables.value(name).ok().flatten();
+        let is_own = own.as_deref() == Some(value) || lines.get(name) == Some(&escape(value));
+        is_own && !value.is_empty() && !production.file_variables.contains(name)
+    };
+    sources.withhold(&|name, value| {
+        let is_in = |names: &[String]| names.iter().any(|other| other == name);
+        !is_in(named) && (is_in(secrets) || is_same(name, value))
+    })
+}
+
+/// Rejects a preview that would read an untracked `env_file`, because that is production's too.
+pub(super) fn check_preview_files(
+    sources: &Sources,
+    recorded: &Configuration,
+) -> Result<(), Error> {
+    let is_own = |name: &&String| {
+        *name == ".env" || name.ends_with(".preview") || !sources.folder.join(name).is_file()
+    };
+    let mut others = recorded.env_files.keys().filter(|name| !is_own(name));
+    match others.find(|name| !git::tracks(&sources.folder, &sources.folder.join(name))) {
+        Some(name) => Err(Error::InvalidInput(format!(
+            "a preview gets none of production's values, and {name} is not in Git\nhint: put the preview's own values in {name}.preview"
+        ))),
+        None => Ok(()),
+    }
 }
 
 impl Stored {
@@ -119,6 +175,12 @@ impl Stored {
                     .insert(key(definition.family(), container.name()), own);
             }
         }
+
+        let files = Input {
+            template: Some(sources.file_flags()),
+            origin: Origin::Shell,
+        };
+        recorded.inputs.insert(FILES_INPUT.to_owned(), files);
 
         let folder = &sources.folder;
         let is_other = |name: &&String| {

@@ -1,6 +1,5 @@
 //! `ctl down`: deletes the resources that `ctl up` created.
 
-use std::io::IsTerminal as _;
 use std::time::{Duration, Instant};
 
 use roadstead_base::confirm;
@@ -25,7 +24,7 @@ pub(crate) struct Down {
     /// List the resources without deleting them.
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask for confirmation. A script needs this only with --volumes.
+    /// Do not ask for confirmation. A script needs this.
     #[arg(short, long)]
     yes: bool,
 }
@@ -74,8 +73,7 @@ pub(in crate::command) async fn run(connection: &Connection, down: Down) -> Resu
             )
         });
     }
-    if !planned.deleted.is_empty() && !down.yes && (down.volumes || std::io::stdin().is_terminal())
-    {
+    if !planned.deleted.is_empty() && !down.yes {
         eprint!("{}", deletions("delete", &planned));
         confirm::ask(&format!("Delete project {}", terminal::line(name)), false)?;
     }

@@ -15,7 +15,7 @@ use roadstead_compose::source::Source;
 use roadstead_compose::variables::{self, Loaded};
 use roadstead_core::arn::short_name;
 use roadstead_core::delegation;
-use roadstead_core::state::document::project::{slug, variables_prefix};
+use roadstead_core::state::document::project::slug;
 use roadstead_core::state::release::configuration::Configuration;
 use roadstead_core::state::task_definition::host_access::HOST_FOLDER;
 
@@ -23,7 +23,7 @@ use super::configuration::{self, Stored};
 use super::promote::{self, Promotion};
 use super::site::Remembered;
 use super::target::{Selection, Target};
-use super::{colocation, deployed, images, preview, record, site, view};
+use super::{colocation, images, preview, record, site, values, view};
 use crate::command::data::secret;
 
 /// The settings that `ctl up` adds to `ctl apply`.
@@ -240,7 +240,7 @@ impl Deployed {
             remembered.own = site::without_preview(record.project.site.clone(), preview)
                 .or(base.project.site)
                 .unwrap_or_default();
-            mark_as_preview(&mut record, &target, settings);
+            mark_as_preview(&mut record, &target, settings)?;
         }
 
         remembered.own.host.take_if(|_| settings.forgets_host);
@@ -314,6 +314,16 @@ impl Deployed {
         mut sources: Sources,
         settings: &Settings,
     ) -> Result<Project, Error> {
+        if sources.previews_production() {
+            let (secrets, named) = (&self.inherited, &settings.secrets);
+            Box::pin(configuration::withhold_production(
+                &self.target,
+                &mut sources,
+                secrets,
+                named,
+            ))
+            .await?;
+        }
         self.stored.add_to(&mut sources, &self.record)?;
         let mut context = self.context(&sources, settings).await?;
         let (target, sources) = (&self.target, &sources);
@@ -336,15 +346,17 @@ impl Deployed {
             model,
             configuration,
             secrets,
+            repeated,
         } = variables::load(sources, &mut context, &settings.secrets, &inherited)?;
+        Box::pin(values::check_unchanged(connection, &target.name, &repeated)).await?;
+        if sources.previews_production() {
+            configuration::check_preview_files(sources, &configuration)?;
+        }
         context
             .used_secrets
             .extend(configuration.file_variables.iter().cloned());
         if live.includes_own_mounts {
             preview::protect_data_folders(&model.document, &mut context);
-        }
-        if target.preview.is_none() && !secrets.is_empty() && !settings.secrets.is_empty() {
-            preview::warn_about_plain_copies(connection, &target.name).await?;
         }
 
         for name in convert::secret_names(&model.document, &context) {
@@ -376,11 +388,11 @@ impl Deployed {
                 self.stored
                     .complete(configuration, sources, target, &project),
             );
-        Box::pin(keep_values_in_use(
+        Box::pin(values::keep_in_use(
             connection,
             sources,
             &self.record,
-            settings,
+            &settings.secrets,
             &mut project,
         ))
         .await?;
@@ -407,53 +419,18 @@ async fn other_record(target: &Target, name: &str) -> Result<Record, Error> {
     .await
 }
 
-fn mark_as_preview(record: &mut Record, target: &Target, settings: &Settings) {
+fn mark_as_preview(record: &mut Record, target: &Target, settings: &Settings) -> Result<(), Error> {
     let record = &mut record.project;
     let earlier = std::mem::replace(&mut record.preview_source, settings.preview_source.clone());
     if let Some((earlier, label)) = earlier
         .filter(|earlier| Some(earlier) != settings.preview_source.as_ref())
         .zip(target.preview.as_ref())
     {
-        eprintln!(
-            "warning: this replaces the preview of {earlier:?} and uses its volumes, because both names become {label}"
-        );
+        return Err(Error::InvalidInput(format!(
+            "this would replace the preview of {earlier:?}, because both names become {label}; choose another name, or run `ctl down --preview {label}`"
+        )));
     }
     record.preview_of = Some(target.base.clone());
     record.expires_at_ms = settings.expires_at_ms.or(record.expires_at_ms);
-}
-
-/// Keeps the deployed values of the variables that this run would generate.
-async fn keep_values_in_use(
-    connection: &Connection,
-    sources: &Sources,
-    record: &Record,
-    settings: &Settings,
-    project: &mut Project,
-) -> Result<(), Error> {
-    let secret = |variable: &str| format!("{}{variable}", variables_prefix(record.project.name()));
-    // A recipe's passwords are for a new server, even if its variables replace plain ones.
-    let generated = Vec::from_iter(sources.generated.iter().filter(|variable| {
-        project.new_secrets.contains_key(&secret(variable))
-            && !settings.secrets.contains(variable)
-            && !sources.is_read_by_recipe(variable)
-    }));
-    if generated.is_empty() {
-        return Ok(());
-    }
-
-    let deployed = Box::pin(deployed::definitions(connection, record)).await?;
-    let has_data = record.names("volume").next().is_some() || record.project.host_folder.is_some();
-    for variable in generated {
-        let secret = secret(variable);
-        if variables::in_use::adopt(project, &secret, &deployed)? {
-            eprintln!(
-                "note: {variable} keeps its deployed value as the secret {secret}; change it with `ctl env set --secret {variable}`"
-            );
-        } else if has_data && sources.environment.contains_key(variable) {
-            eprintln!(
-                "warning: {variable} is generated, and your local value is ignored; if the project's data needs that value, run `ctl env set --secret {variable}`"
-            );
-        }
-    }
     Ok(())
 }

@@ -137,30 +137,5 @@ fn is_data(path: &Path, folder: &Path) -> bool {
     path.starts_with(folder) || may_hold_data(&path.to_string_lossy())
 }
 
-/// A variable that becomes a secret stays readable in the previews that are already deployed.
-pub(super) async fn warn_about_plain_copies(
-    connection: &Connection,
-    project: &str,
-) -> Result<(), Error> {
-    let request = ListProjectsRequest {
-        cluster: connection.cluster.clone(),
-    };
-    let response = connection.call(projects_rpc::ListProjects, &request).await;
-    let previews = Vec::from_iter(
-        unless_denied(response)?
-            .projects
-            .into_iter()
-            .filter(|other| other.preview_of() == project)
-            .filter_map(|preview| preview.name),
-    );
-    if !previews.is_empty() {
-        eprintln!(
-            "warning: the task definitions of these previews may contain the value of a new secret: {}; deploy them again, and change the value",
-            previews.join(", ")
-        );
-    }
-    Ok(())
-}
-
 #[cfg(test)]
 mod tests;

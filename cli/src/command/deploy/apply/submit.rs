@@ -49,7 +49,7 @@ pub(super) fn verify(plan: &ReleasePlan, flags: &Flags) -> Result<(), Error> {
     Ok(())
 }
 
-/// Asks on a terminal. A script only gets warnings.
+/// Asks on a terminal. Without one, the answer is no.
 pub(super) fn raise_concerns(plan: &ReleasePlan, flags: &Flags) -> Result<(), Error> {
     if plan.concerns.is_empty() || flags.has_seen_concerns {
         return Ok(());
@@ -58,8 +58,10 @@ pub(super) fn raise_concerns(plan: &ReleasePlan, flags: &Flags) -> Result<(), Er
         eprintln!("warning: {}", terminal::line(concern));
     }
 
-    if !(flags.yes || flags.force || flags.dry_run) && ask("Deploy anyway?")? == Some(false) {
-        return Err(Error::InvalidInput("nothing was changed".to_owned()));
+    if !(flags.yes || flags.force || flags.dry_run || ask("Deploy anyway?")? == Some(true)) {
+        return Err(Error::InvalidInput(
+            "nothing was changed; to deploy anyway, pass --force".to_owned(),
+        ));
     }
     Ok(())
 }
@@ -139,6 +141,7 @@ pub(super) async fn run(
             },
         )?);
     }
+    request.force = Some(flags.force || !planned.concerns.is_empty());
     request.client_token = Some(record::random_hex()?);
     let submitted = send(connection, &request).await?;
     submitted

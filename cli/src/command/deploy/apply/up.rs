@@ -19,7 +19,8 @@ use crate::command::route::certificate::order;
 
 const MAX_LIFETIME: Duration = Duration::from_hours(366 * 24);
 const MAIN_SERVICES: [&str; 6] = ["web", "app", "frontend", "site", "proxy", "nginx"];
-const READY_TIMEOUT: Duration = Duration::from_secs(30);
+/// Long enough for a new replica to pull its image.
+const READY_TIMEOUT: Duration = Duration::from_secs(90);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Debug, clap::Args)]
@@ -47,7 +48,7 @@ pub(crate) struct Up {
     /// Stop serving the host name of an earlier run.
     #[arg(long, conflicts_with_all = ["host", "preview"])]
     no_host: bool,
-    /// Store this variable's value as a secret, so that no task definition contains it. Repeatable.
+    /// Store this variable's value in the cluster as a secret, which later runs use instead of a local value. Repeatable.
     #[arg(long, value_name = "VARIABLE", value_delimiter = ',')]
     secret: Vec<String>,
     /// Deploy an isolated copy at NAME.DOMAIN.
@@ -59,7 +60,7 @@ pub(crate) struct Up {
     /// Generate a password for the preview. Later runs remember it.
     #[arg(long, requires = "preview", conflicts_with = "rollback")]
     password: bool,
-    /// Reject `ctl down`, and releases with uncommitted changes, an older commit or another repository. Later runs remember it.
+    /// Reject `ctl down`, and releases with uncommitted changes or from a diverged branch. Later runs remember it.
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", conflicts_with_all = ["rollback", "preview"])]
     protect: Option<bool>,
     /// Create `external` volumes that are missing, instead of failing.
@@ -306,11 +307,10 @@ pub(super) async fn wait_for_tasks(connection: &Connection, project: &str) -> Re
             return Ok(());
         }
         if started.elapsed() > READY_TIMEOUT {
-            eprintln!(
-                "warning: not ready after {} s: {names}; run `ctl status` for the reason",
+            return Err(Error::InvalidInput(format!(
+                "{names} did not get all of its tasks within {} s\nhint: `ctl status` shows the reason, and the control plane keeps trying",
                 READY_TIMEOUT.as_secs()
-            );
-            return Ok(());
+            )));
         }
         if !std::mem::replace(&mut announced, true) {
             eprintln!("waiting for the tasks of {names}");

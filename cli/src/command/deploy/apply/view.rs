@@ -7,9 +7,12 @@ use roadstead_base::output::terminal;
 use roadstead_client::proto::console::{
     Release, ReleasePlan, ReleaseRequest, ReleaseSource, ReleaseStep, VariableChange,
 };
+use roadstead_client::proto::ecs::RegisterTaskDefinitionRequest;
 use roadstead_compose::project::Project;
 use roadstead_core::state::release::Difference;
 use roadstead_core::state::task_definition::extensions::TEMPLATE_SECRET;
+use roadstead_project::variables::sealed::{self, Sealer};
+use roadstead_project::variables::{self, Variables};
 use serde::Serialize;
 
 const MAX_LISTED_PATHS: usize = 8;
@@ -304,14 +307,42 @@ fn notes(label: &str, problems: &[Problem]) -> String {
     paths.into_iter().map(line).collect()
 }
 
+/// Replaces the values that are not in Git, as the control plane will.
+fn seal(
+    project: &Project,
+    definitions: &mut [RegisterTaskDefinitionRequest],
+) -> Result<(), String> {
+    let record = &project.record.project;
+    let mut configuration = project.configuration.clone().unwrap_or_default();
+    variables::add_constants(
+        record.name(),
+        &mut configuration,
+        definitions,
+        &BTreeSet::new(),
+    );
+
+    let plain = Variables {
+        project: record.name(),
+        configuration: &configuration,
+        secrets: &project.record.variables().map(str::to_owned).collect(),
+    };
+    Sealer::new(record.salt())
+        .seal(&plain, definitions)
+        .map(drop)
+}
+
 /// Returns the requests that describe a project. `ctl apply` hides the values of variables, because pipelines log its output.
 pub(super) fn definitions(project: &Project) -> serde_json::Value {
     let mut definitions = project.task_definitions.clone();
+    let is_sealed = project.is_up && seal(project, &mut definitions).is_ok();
     for container in definitions
         .iter_mut()
         .flat_map(|definition| &mut definition.container_definitions)
-        .filter(|_| !project.is_up)
     {
+        sealed::mask_command(container);
+        if is_sealed {
+            continue;
+        }
         let templates = container
             .roadstead
             .iter_mut()

@@ -229,8 +229,7 @@ fn overlaid(file: RunTaskRequest, flags: Run, cluster: Option<String>) -> RunTas
 
 pub(crate) fn command(line: Option<String>, given: Vec<String>) -> Result<Vec<String>, Error> {
     let Some(line) = line else { return Ok(given) };
-    words::split(&line)
-        .ok_or_else(|| Error::InvalidInput(format!("--command: unterminated quote in `{line}`")))
+    words::split(&line).map_err(|reason| Error::InvalidInput(format!("--command: {reason}")))
 }
 
 pub(crate) fn variable(

@@ -135,7 +135,16 @@ pub fn uploader(secret: &str) -> Option<&str> {
     (hash.len() == 24 && hash.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(slug)
 }
 
-/// Deletes the uploads that are a day old, and that no recent revision, schedule, service or stored release needs.
+/// Starts the hash in the name of an upload that holds the value of a variable.
+pub const SEALED_VALUE: &str = "5ea1ed";
+
+/// Returns whether the last part of an upload's name is that of a sealed value.
+#[must_use]
+pub fn is_sealed_value(hash: &str) -> bool {
+    hash.starts_with(SEALED_VALUE) && uploader(&format!("/files/{hash}")).is_some()
+}
+
+/// Deletes the uploads that are a day old, and that no recent revision, schedule, service, variable or stored release needs.
 #[must_use]
 pub fn unused_uploads(state: &ClusterState, now: Timestamp) -> Vec<Command> {
     let slugs = BTreeSet::from_iter(
@@ -176,6 +185,17 @@ pub fn unused_uploads(state: &ClusterState, now: Timestamp) -> Vec<Command> {
             .flat_map(|container| &container.advanced.secrets)
             .map(|secret| secret.value_from.as_str()),
     );
+    let declared = state
+        .declarations
+        .values()
+        .flat_map(|declared| &declared.configuration);
+    let baselines = state
+        .releases
+        .values()
+        .flat_map(|release| &release.baseline);
+    let configurations = declared.chain(baselines.flat_map(|baseline| &baseline.configuration));
+    let values = BTreeSet::from_iter(configurations.flat_map(|stored| stored.sealed_values()));
+
     let old = state
         .secrets
         .find(SecretKey::Upload)
@@ -184,6 +204,7 @@ pub fn unused_uploads(state: &ClusterState, now: Timestamp) -> Vec<Command> {
     old.filter(|name| {
         uploader(name.as_str()).is_some_and(|slug| slugs.contains(slug))
             && !used.contains(name.as_str())
+            && !values.contains(crate::arn::short_name(name.as_str()))
     })
     .map(|name| Command::DeleteSecret {
         name: name.clone(),

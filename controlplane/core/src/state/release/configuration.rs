@@ -1,11 +1,15 @@
 //! A project's variables, and the source of its files. See docs/design/0048-environments.md.
 //!
-//! A *template* is text in Compose's syntax, such as `postgres://app:${PASSWORD}@db`.
+//! A *template* is text in Compose's syntax, such as `postgres://app:${PASSWORD}@db`. The server replaces the values that are not in
+//! Git with placeholders before it stores a configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+
+use crate::state::document::project::is_sealed_value;
+use crate::state::task_definition::extensions::TEMPLATE_SECRET;
 
 /// `ctl up` sends it as JSON.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -128,6 +132,31 @@ pub struct VariableChange {
 pub struct SecretChange {
     pub before: Option<String>,
     pub after: Option<String>,
+}
+
+impl Configuration {
+    /// Returns the hashes of the sealed values whose placeholders it contains.
+    pub fn sealed_values(&self) -> impl Iterator<Item = &str> {
+        let stored = self.variables.values().map(|variable| match variable {
+            Variable::Plain(text) | Variable::Secret(text) => text,
+        });
+        let inputs = self.inputs.values().flat_map(|input| &input.template);
+        let lines = self
+            .env_files
+            .values()
+            .flatten()
+            .map(|(_, template)| template);
+        let containers = self
+            .containers
+            .values()
+            .flat_map(|container| container.templates.values());
+
+        let texts = stored.chain(inputs).chain(lines).chain(containers);
+        texts
+            .flat_map(|text| text.split(TEMPLATE_SECRET).skip(1))
+            .filter_map(|rest| Some(rest.split_once("}}")?.0))
+            .filter(|name| is_sealed_value(name))
+    }
 }
 
 impl fmt::Display for Commit {

@@ -9,6 +9,7 @@ mod inventory;
 mod protocol;
 pub(crate) mod release;
 pub(crate) mod removal;
+mod sealed;
 mod status;
 
 use std::collections::{BTreeMap, BTreeSet};

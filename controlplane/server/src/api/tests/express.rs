@@ -54,7 +54,7 @@ async fn start() -> Server {
 }
 
 async fn with_service(more: Value) -> Server {
-    let server = start().await;
+    let server = start().await.with_security_groups(&["sg-1", "sg-2"]).await;
     server.ok(CREATE, new(&more)).await;
     server
 }

@@ -80,16 +80,16 @@ async fn values_are_unreadable_while_their_key_is_disabled_and_after_it_is_delet
             "does not exist",
         )
         .await;
+    let parameter =
+        json!({"Name": "new", "Value": "1", "Type": "SecureString", "KeyId": "from-aws"});
     server
-        .ok(
-            "ssm:PutParameter",
-            json!({"Name": "legacy", "Value": "1", "Type": "SecureString", "KeyId": "from-aws"}),
-        )
+        .rejects("ssm:PutParameter", parameter, "does not exist")
         .await;
-    assert_eq!(
-        no_effect::notes(&server.api.newest())[0].resources,
-        ["legacy"]
-    );
+    let repository =
+        json!({"repositoryName": "new", "encryptionConfiguration": {"encryptionType": "KMS"}});
+    server
+        .rejects("ecr:CreateRepository", repository, "encrypted-disks")
+        .await;
 }
 
 #[tokio::test]

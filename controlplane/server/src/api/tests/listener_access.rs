@@ -1,16 +1,16 @@
 //! Security groups that version 0.2.0 stored for a load balancer, without enforcing them.
 
-use roadstead_core::Command;
 use roadstead_core::id::{LoadBalancerName, NodeId};
 use roadstead_core::state::load_balancer::LoadBalancerSettings;
+use roadstead_core::state::settings::SettingChange;
+use roadstead_core::{ClusterState, Command};
 use roadstead_proto::lb;
 use serde_json::json;
 
 use super::server::Server;
 use crate::network;
 
-fn allowed_clients(server: &Server) -> Vec<String> {
-    let state = server.api.newest();
+fn allowed_clients(state: &ClusterState) -> Vec<String> {
     let mut table = lb::Table {
         listeners: vec![lb::Listener {
             listener_arn: state
@@ -21,13 +21,18 @@ fn allowed_clients(server: &Server) -> Vec<String> {
         }],
         ..lb::Table::default()
     };
-    network::table::adapt(&mut table, &state, &NodeId::new("lb"));
+    network::table::adapt(&mut table, state, &NodeId::new("lb"));
     table.listeners.remove(0).allowed_source_ips
 }
 
 #[tokio::test]
-async fn an_upgrade_locks_out_no_client_until_the_operator_confirms() {
+async fn the_upgrade_enforces_them() {
     let server = Server::start().await;
+    let mut states = server.api.node.watch();
+    states
+        .wait_for(|state| state.settings.has_safe_defaults)
+        .await
+        .unwrap();
     let group = json!({"GroupName": "office", "GroupDescription": "office"});
     let group = server.aws("ec2:CreateSecurityGroup", group).await.unwrap();
     let group = group["groupId"].as_str().unwrap().to_owned();
@@ -46,28 +51,22 @@ async fn an_upgrade_locks_out_no_client_until_the_operator_confirms() {
     let as_stored_by_0_2_0 = Command::ModifyLoadBalancer {
         name: LoadBalancerName::new("office"),
         settings: LoadBalancerSettings {
-            security_groups: vec![group.clone()],
+            security_groups: vec![group],
             ..LoadBalancerSettings::default()
         },
         before: LoadBalancerSettings::default(),
     };
     server.api.write(as_stored_by_0_2_0).await.unwrap();
 
-    assert_eq!(allowed_clients(&server), [""; 0]);
-    let [problem] = network::problems(&server.api.newest()).try_into().unwrap();
-    assert!(problem.contains("only 203.0.113.0/24"), "{problem}");
-    assert!(
-        problem.contains("`ctl load-balancer update office --enforce-security-groups`"),
-        "{problem}"
-    );
+    let mut state = ClusterState::clone(&server.api.newest());
+    assert_eq!(allowed_clients(&state), [""; 0]);
 
-    let version = server.api.newest().routing_version;
-    let same_groups = json!({"loadBalancerArn": "office", "securityGroups": [group]});
-    server
-        .native("SetSecurityGroups", &same_groups)
-        .await
+    let version = state.routing_version;
+    state.settings.has_safe_defaults = false;
+    state
+        .apply(Command::ChangeSetting(SettingChange::AdoptSafeDefaults))
         .unwrap();
-    assert!(server.api.newest().routing_version > version);
-    assert_eq!(allowed_clients(&server), ["203.0.113.0/24"]);
-    assert_eq!(network::problems(&server.api.newest()), [""; 0]);
+    assert!(state.routing_version > version);
+    assert_eq!(allowed_clients(&state), ["203.0.113.0/24"]);
+    assert_eq!(network::problems(&state), [""; 0]);
 }

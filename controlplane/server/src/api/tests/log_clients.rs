@@ -313,6 +313,11 @@ async fn write_secret(server: &Server, version: u32, key: &str) {
 #[tokio::test]
 async fn chamber_finds_the_author_and_description_of_every_version() {
     let server = Server::start().await;
+    let key = server
+        .field("kms:CreateKey", json!({}), "/KeyMetadata/KeyId")
+        .await;
+    let alias = json!({"AliasName": "alias/parameter_store_key", "TargetKeyId": key});
+    server.ok("kms:CreateAlias", alias).await;
     for version in 1..=11 {
         write_secret(&server, version, "alias/parameter_store_key").await;
     }

@@ -10,6 +10,7 @@ mod removal;
 mod retirement;
 mod retries;
 mod rollbacks;
+mod sealed;
 mod variables;
 
 use futures_util::future::join_all;

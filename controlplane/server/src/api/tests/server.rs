@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
 use prost::Message;
+use roadstead_core::state::document::{self, security_group::SecurityGroup};
 use roadstead_core::state::principal::Principal;
 use roadstead_proto::rpc::{Incoming, Method};
 use roadstead_wire::protocol::Protocol;
@@ -54,6 +55,23 @@ impl Server {
         };
         server.aws("ecs:CreateCluster", json!({})).await.unwrap();
         server
+    }
+
+    /// Stores security groups without rules under these IDs.
+    pub(super) async fn with_security_groups(self, ids: &[&str]) -> Self {
+        for id in ids {
+            let group = SecurityGroup {
+                id: (*id).to_owned(),
+                name: (*id).to_owned(),
+                description: String::new(),
+                tags: Vec::new(),
+                rules: Vec::new(),
+                vpc: None,
+            };
+            let command = document::replacement(&self.api.newest(), id, &group).unwrap();
+            self.api.command(command).await.unwrap();
+        }
+        self
     }
 
     /// Calls an operation such as `ecs:RunTask` as an operator who uses AWS's tools.

@@ -414,7 +414,7 @@ async fn documented_refusals_have_the_codes_and_reasons_of_ecs() {
     let task = server
         .field(
             "ecs:RunTask",
-            json!({"taskDefinition": "web", "clientToken": "once"}),
+            json!({"taskDefinition": "web", "clientToken": "once", "enableExecuteCommand": true}),
             "/tasks/0/taskArn",
         )
         .await;

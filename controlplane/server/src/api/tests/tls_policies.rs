@@ -76,7 +76,7 @@ async fn a_policy_can_be_set_and_removed_but_must_be_enforceable() {
 }
 
 #[tokio::test]
-async fn an_unknown_policy_from_an_earlier_version_is_kept_and_listed() {
+async fn an_unknown_policy_from_an_earlier_version_gets_the_closest_restrictions() {
     let server = Server::start().await;
     let request = listener(&server, STRICT).await;
     let arn = server
@@ -94,12 +94,8 @@ async fn an_unknown_policy_from_an_earlier_version_is_kept_and_listed() {
     server
         .ok(MODIFY, json!({"ListenerArn": arn, "SslPolicy": "modern"}))
         .await;
-    assert_eq!(in_effect(&server), None);
-    let notes = no_effect::notes(&server.api.newest());
-    assert!(
-        notes
-            .iter()
-            .any(|note| note.resources == ["web:8443 (modern)"]),
-        "{notes:?}"
+    assert_eq!(
+        in_effect(&server),
+        TlsPolicy::find("ELBSecurityPolicy-TLS13-1-2-Res-2021-06")
     );
 }

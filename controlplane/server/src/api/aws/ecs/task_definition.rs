@@ -7,10 +7,13 @@ use std::num::NonZeroU32;
 
 use prost::Message;
 use roadstead_core::id::{Family, TaskDefinitionId};
+use roadstead_core::policy::Context;
 use roadstead_core::retirement::Users;
+use roadstead_core::state::document::user::OperatorRole::Operator;
 use roadstead_core::state::keys::RevisionKey;
 use roadstead_core::state::task_definition::NewTaskDefinition;
 use roadstead_core::{Cause, ClusterState, Command, Rejection};
+use roadstead_project::variables::sealed::mask_command;
 use roadstead_proto::ecs::{
     DeregisterTaskDefinitionRequest, DeregisterTaskDefinitionResponse,
     DescribeTaskDefinitionRequest, DescribeTaskDefinitionResponse,
@@ -19,6 +22,8 @@ use roadstead_proto::ecs::{
     RegisterTaskDefinitionResponse,
 };
 
+use crate::access::grant::MinimumRole::WhereUsed;
+use crate::access::permission::Permission;
 use crate::api::Api;
 use crate::api::page::{Item, PaginationParams, sorted_page};
 use crate::clock;
@@ -139,14 +144,33 @@ pub(super) async fn describe(
         ))
         .because(Cause::UnknownTaskDefinition)
     })?;
+
+    let mut described = convert::to_proto(&state.arns(), found);
+    if !may_change(api, &state, &found.id) {
+        described
+            .container_definitions
+            .iter_mut()
+            .for_each(mask_command);
+    }
     Ok(DescribeTaskDefinitionResponse {
-        task_definition: Some(in_dialect(api, convert::to_proto(&state.arns(), found))),
+        task_definition: Some(in_dialect(api, described)),
         tags: if request.include.is_empty() {
             Vec::new()
         } else {
             convert::tags(found)
         },
     })
+}
+
+/// Returns whether the caller could replace this revision where it is used.
+fn may_change(api: &Api, state: &ClusterState, id: &TaskDefinitionId) -> bool {
+    let arn = state.arns().task_definition(id);
+    let need = Permission::new("ecs:RegisterTaskDefinition", arn, WhereUsed(Operator));
+    let author = api.context.to_author(state);
+    api.context
+        .actor(&author)
+        .check(state, &[need], Context::new())
+        .is_ok()
 }
 
 pub(super) async fn deregister(

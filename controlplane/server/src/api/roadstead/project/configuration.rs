@@ -8,14 +8,15 @@ use roadstead_core::release::variables::{secret_in_any_environment, secrets};
 use roadstead_core::state::document::project::Project;
 use roadstead_core::state::release::ProjectId;
 use roadstead_core::state::release::configuration::{Configuration, Origin, Variable};
+use roadstead_project::variables::sealed::{hashes, mask, open};
 use roadstead_project::variables::template::references;
 use roadstead_project::variables::{PROJECT_ENV_FILE, container, key};
 use roadstead_proto::console as wire;
 use serde_json::json;
 use tonic::Status;
 
-use super::deployed;
 use super::release::stored_record;
+use super::{deployed, sealed};
 use crate::api::Api;
 use crate::api::roadstead::client::Client;
 use crate::convert::{given, name};
@@ -44,7 +45,7 @@ pub(super) async fn get(
         )?;
     }
 
-    // The names are no secret, because every role can read them in task definitions.
+    // A preview in another cluster needs these names, so that it takes none of the values from the shell.
     let secrets = secret_in_any_environment(&state, request.production.as_deref().unwrap_or(name));
     let mut response = wire::GetConfigurationResponse {
         secret_variables: secrets.into_iter().collect(),
@@ -55,16 +56,16 @@ pub(super) async fn get(
     };
 
     let may_write = require(api, "roadstead:PutProject", &id.cluster).is_ok();
-    response.configuration = state.configuration(&id).map(|stored| {
-        if may_write {
-            return json!(stored).to_string();
-        }
-        json!(Configuration {
-            source: stored.source.clone(),
-            ..Configuration::default()
-        })
-        .to_string()
-    });
+    if let Some(stored) = state.configuration(&id) {
+        let shown = match may_write {
+            true => sealed::open(api, name, stored).await?,
+            false => Configuration {
+                source: stored.source.clone(),
+                ..Configuration::default()
+            },
+        };
+        response.configuration = Some(json!(shown).to_string());
+    }
     response.images = images(
         &state,
         &id.cluster,
@@ -206,8 +207,12 @@ pub(super) async fn list_variables(
         &state,
         record.environment_of.as_ref().unwrap_or(&record.name),
     );
+    let texts = rows.keys().filter_map(|(_, value, _)| value.as_deref());
+    let readable = texts.flat_map(hashes).filter(|_| may_write).collect();
+    let values = sealed::read(api, &record.name, readable).await?;
     let variables = rows.into_iter().map(|((name, value, origin), services)| {
         let value = value.filter(|_| !hidden.contains(&name));
+        let value = value.map(|text| mask(&open(&text, &values)));
         wire::ProjectVariable {
             name: Some(name),
             secret: Some(value.is_none()),

@@ -9,6 +9,7 @@ use roadstead_core::state::document::acme::Order;
 use roadstead_core::state::document::project::{self, Project, Resource, ResourceKind as Kind};
 use roadstead_core::state::document::{self, DocumentId, DocumentKind};
 use roadstead_core::state::load_balancer::Listener;
+use roadstead_core::state::release::ProjectId;
 use roadstead_core::state::schedule::ScheduleId;
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::state::task::DesiredStatus;
@@ -46,7 +47,17 @@ impl Inventory<'_> {
 
         let files = project::files_prefix(&self.project.name);
         let is_upload = |name: &&SecretName| project::uploader(name.as_str()).is_some();
+        // The values of the variables stay as long as the variables do.
+        let configuration = self
+            .state
+            .configuration(&ProjectId::new(self.cluster, &self.project.name));
+        let values = BTreeSet::from_iter(
+            configuration
+                .iter()
+                .flat_map(|stored| stored.sealed_values()),
+        );
         let uploads = self.state.secrets_under(&files).filter(is_upload);
+        let uploads = uploads.filter(|name| !values.contains(&name.as_str()[files.len()..]));
         resources.extend(uploads.map(|name| resource(Kind::Files, name.as_str())));
 
         // `ctl secret set` adds variables without recording them. They can also predate a project that was never deployed.

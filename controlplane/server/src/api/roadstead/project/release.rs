@@ -7,6 +7,7 @@ mod describe;
 mod execute;
 mod files;
 mod intent;
+mod outside_clients;
 mod planning;
 mod promotion;
 pub(crate) mod runner;

@@ -163,6 +163,7 @@ fn express() -> Vec<Case> {
         "primaryContainer": {"image": "app"}, "scalingTarget": {"minTaskCount": 0}});
     let to_create = "ecs:CreateService acm:RequestCertificate elasticloadbalancing:CreateTargetGroup \
         elasticloadbalancing:CreateLoadBalancer elasticloadbalancing:CreateListener elasticloadbalancing:CreateRule \
+        elasticloadbalancing:RegisterTargets \
         application-autoscaling:DescribeScalableTargets application-autoscaling:DescribeScalingPolicies \
         application-autoscaling:RegisterScalableTarget application-autoscaling:PutScalingPolicy";
     let changed = json!({"serviceArn": format!("{ECS}:service/default/new"), "primaryContainer": {"image": "app:2"}});

@@ -200,7 +200,7 @@ impl Fixture {
             .server
             .field(
                 "ecs:RunTask",
-                json!({"taskDefinition": "database"}),
+                json!({"taskDefinition": "database", "enableExecuteCommand": true}),
                 "/tasks/0/taskArn",
             )
             .await;

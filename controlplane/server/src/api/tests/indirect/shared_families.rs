@@ -95,14 +95,8 @@ async fn networks_that_cannot_be_inherited_are_not_dropped() {
 }
 
 #[tokio::test]
-async fn with_strict_permissions_a_family_name_does_not_launch_the_revision_of_an_outsider() {
+async fn a_family_name_does_not_launch_the_revision_of_an_outsider() {
     let fixture = Fixture::create().await;
-    fixture
-        .rpc(
-            &settings_rpc::PutSetting.0,
-            json!({"name": "strict-permissions", "value": "true"}),
-        )
-        .await;
     register_as_outsider(&fixture, plain("pay")).await;
 
     let service = |cluster, definition| json!({"cluster": cluster, "serviceName": "pay", "taskDefinition": definition, "desiredCount": 0});

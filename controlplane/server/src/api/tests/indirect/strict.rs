@@ -1,10 +1,14 @@
-//! Host access, the execution role's denials, and the setting `strict-permissions`.
+//! Host access, the execution role's denials, and the boundaries of a cluster's operator.
 
 use roadstead_core::id::TaskId;
 use roadstead_core::state::document::{DocumentId, DocumentKind};
 use roadstead_core::state::principal::Principal;
+use roadstead_core::state::service::Service;
+use roadstead_core::state::settings::SettingChange;
 use roadstead_core::{Command, arn};
-use roadstead_proto::console::{hosts_rpc, image_registry_rpc, membership_rpc, settings_rpc};
+use roadstead_proto::console::{
+    hosts_rpc, image_registry_rpc, membership_rpc, operators_rpc, settings_rpc,
+};
 use serde_json::{Value, json};
 
 use super::fixture::{Call, Fixture, behind, plain};
@@ -12,6 +16,18 @@ use crate::access::container::check_execution_role;
 
 const REGISTER: &str = "ecs:RegisterTaskDefinition";
 const ROLE: &str = "arn:aws:iam::000000000000:role/execution";
+const IMAGE: &str = "registry.example.com/app:1";
+
+fn admin() -> Principal {
+    Principal::Operator("operator".to_owned())
+}
+
+async fn configure_registry(fixture: &Fixture) {
+    let address = json!({"address": "registry.example.com"});
+    fixture
+        .rpc(&image_registry_rpc::ConfigureRegistry.0, address)
+        .await;
+}
 
 fn with(field: &str, value: Value) -> Value {
     let mut definition = plain("app");
@@ -143,8 +159,6 @@ async fn every_setting_that_reaches_the_host_needs_use_host_and_is_named() {
             .await
             .unwrap();
     }
-    fixture.call(&user, &nfs).await.unwrap();
-    set(&fixture, "efs-export", "192.0.2.5:/files").await;
     fixture.assert_fails(&user, &nfs, "roadstead:UseHost").await;
 }
 
@@ -320,75 +334,29 @@ async fn an_unreadable_policy_denies() {
 }
 
 #[tokio::test]
-async fn strict_permissions_close_the_gaps_and_doctor_predicts_it() {
+async fn an_operator_of_a_cluster_gets_no_role_image_network_or_route_without_a_grant() {
     let fixture = Fixture::create().await;
-    assert_eq!(finding(&fixture, "strict-permissions").await, None);
     let user = fixture.operator_of("default").await;
-    fixture
-        .rpc(
-            &image_registry_rpc::ConfigureRegistry.0,
-            json!({"address": "registry.example.com"}),
-        )
-        .await;
-    let service = json!({"serviceName": "api", "taskDefinition": "app:1", "desiredCount": 0});
-    let mut routed = service.clone();
-    (
-        routed["serviceName"],
-        routed["taskDefinition"],
-        routed["loadBalancers"],
-    ) = ("routed".into(), "plain".into(), behind("spare"));
-    let gaps = [
+    configure_registry(&fixture).await;
+    let routed = json!({"serviceName": "routed", "taskDefinition": "plain", "desiredCount": 0, "loadBalancers": behind("spare")});
+    for (call, error) in [
+        (with("taskRoleArn", json!(ROLE)), "iam:PassRole"),
         (
-            Call::Json(REGISTER, with("taskRoleArn", json!(ROLE))),
-            "iam:PassRole",
-        ),
-        (
-            Call::Json(REGISTER, with("networkMode", json!("host"))),
+            with("networkMode", json!("host")),
             "it is needed for networkMode host",
         ),
         (
-            Call::Json(REGISTER, with_mount("nfs", ":/files", "addr=192.0.2.5")),
+            with_mount("nfs", ":/files", "addr=192.0.2.5"),
             "roadstead:UseHost",
         ),
         (
-            Call::Json(
-                REGISTER,
-                with_in_container("image", json!("registry.example.com/app:1")),
-            ),
+            with_in_container("image", json!(IMAGE)),
             "ecr:BatchGetImage",
         ),
-        (Call::Json("ecs:CreateService", service), "iam:PassRole"),
-    ];
-    for (call, _) in &gaps {
-        fixture.call(&user, call).await.unwrap();
-    }
-    let token = async |request| {
-        fixture
-            .rpc(&membership_rpc::CreateJoinToken.0, request)
-            .await
-            .join_token
-            .unwrap()
-    };
-    assert_eq!(token(json!({"role": "agent"})).await.cluster, None);
-    assert_eq!(
-        token(json!({"role": "agent", "cluster": "prod"}))
-            .await
-            .cluster(),
-        "prod"
-    );
-    let predicted = finding(&fixture, "strict-permissions").await.unwrap();
-    for part in [
-        "deployments of default/api by operator-default, who lacks iam:PassRole",
-        "`ctl exec`",
-        "which has no cluster",
     ] {
-        assert!(predicted.contains(part), "{predicted}");
-    }
-
-    set(&fixture, "strict-permissions", "true").await;
-    assert_eq!(finding(&fixture, "strict-permissions").await, None);
-    for (call, error) in &gaps {
-        fixture.assert_fails(&user, call, error).await;
+        fixture
+            .assert_fails(&user, &Call::Json(REGISTER, call), error)
+            .await;
     }
     fixture
         .assert_fails(
@@ -397,9 +365,288 @@ async fn strict_permissions_close_the_gaps_and_doctor_predicts_it() {
             "elasticloadbalancing:RegisterTargets",
         )
         .await;
-    assert_eq!(token(json!({"role": "agent"})).await.cluster(), "default");
 
-    let admin = Principal::Operator("operator".to_owned());
+    let token = fixture
+        .rpc(&membership_rpc::CreateJoinToken.0, json!({"role": "agent"}))
+        .await;
+    assert_eq!(token.join_token.unwrap().cluster(), "default");
+
+    set(&fixture, "strict-permissions", "true").await;
+    let off = Call::grpc(
+        &settings_rpc::PutSetting.0,
+        json!({"name": "strict-permissions", "value": "false"}),
+    );
+    fixture
+        .assert_fails(&admin(), &off, "cannot be turned off")
+        .await;
+}
+
+#[tokio::test]
+async fn a_role_with_the_tag_of_a_cluster_is_passed_by_its_operators_only() {
+    let fixture = Fixture::create().await;
+    let trust = json!({"Statement": {"Effect": "Allow", "Principal": {"Service": "ecs-tasks.amazonaws.com"}, "Action": "sts:AssumeRole"}});
+    let tags = json!([{"Key": "roadstead:cluster", "Value": "prod"}]);
+    let role = json!({"RoleName": "execution", "AssumeRolePolicyDocument": trust.to_string(), "Tags": tags});
+    fixture.server.ok("iam:CreateRole", role).await;
+
+    let register = Call::Json(REGISTER, with("taskRoleArn", json!(ROLE)));
+    fixture
+        .call(&fixture.operator_of("prod").await, &register)
+        .await
+        .unwrap();
+    fixture
+        .assert_fails(
+            &fixture.operator_of("default").await,
+            &register,
+            "iam:PassRole",
+        )
+        .await;
+}
+
+#[tokio::test]
+async fn a_revision_is_read_and_run_only_where_it_is_used() {
+    let fixture = Fixture::create().await;
+    let (owner, other) = (
+        fixture.operator_of("prod").await,
+        fixture.operator_of("default").await,
+    );
+    for _ in 1..=2 {
+        fixture.server.ok(REGISTER, plain("pay")).await;
+    }
+    let describe = |revision: &str| {
+        Call::Json(
+            "ecs:DescribeTaskDefinition",
+            json!({"taskDefinition": revision}),
+        )
+    };
+    let service = |cluster: &str, revision: &str| json!({"cluster": cluster, "serviceName": "pay", "taskDefinition": revision, "desiredCount": 0});
+    fixture
+        .assert_fails(&owner, &describe("pay:1"), "not authorized")
+        .await;
+    fixture
+        .server
+        .ok("ecs:CreateService", service("prod", "pay:2"))
+        .await;
+
+    // Its own revision in the family gives the other operator nothing.
+    fixture
+        .call(&other, &Call::Json(REGISTER, plain("pay")))
+        .await
+        .unwrap();
+    fixture
+        .call(
+            &other,
+            &Call::Json("ecs:CreateService", service("default", "pay:3")),
+        )
+        .await
+        .unwrap();
+
+    for revision in ["pay:1", "pay:2"] {
+        fixture.call(&owner, &describe(revision)).await.unwrap();
+        for call in [
+            describe(revision),
+            Call::Json("ecs:RunTask", json!({"taskDefinition": revision})),
+            Call::Json(
+                "ecs:UpdateService",
+                json!({"service": "pay", "taskDefinition": revision}),
+            ),
+        ] {
+            fixture
+                .assert_fails(&other, &call, "ecs:DescribeTaskDefinition")
+                .await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_operator_joins_only_the_security_groups_of_its_cluster() {
+    let mut fixture = Fixture::create().await;
+    fixture.server = fixture.server.with_security_groups(&["sg-1"]).await;
+    fixture
+        .server
+        .ok(REGISTER, with("networkMode", json!("awsvpc")))
+        .await;
+    let service = |cluster: &str, name: &str, group: &str| {
+        let network =
+            json!({"awsvpcConfiguration": {"subnets": ["subnet-1"], "securityGroups": [group]}});
+        let request = json!({"cluster": cluster, "serviceName": name, "taskDefinition": "app:1", "desiredCount": 0, "networkConfiguration": network});
+        Call::Json("ecs:CreateService", request)
+    };
+    fixture
+        .call(&admin(), &service("prod", "first", "sg-1"))
+        .await
+        .unwrap();
+    fixture
+        .server
+        .ok(
+            "ecs:CreateService",
+            json!({"serviceName": "own", "taskDefinition": "app:1", "desiredCount": 0}),
+        )
+        .await;
+
+    fixture
+        .call(
+            &fixture.operator_of("prod").await,
+            &service("prod", "second", "sg-1"),
+        )
+        .await
+        .unwrap();
+    let other = fixture.operator_of("default").await;
+    fixture
+        .assert_fails(
+            &other,
+            &service("default", "third", "sg-1"),
+            "roadstead:JoinSecurityGroup",
+        )
+        .await;
+    fixture
+        .assert_fails(
+            &admin(),
+            &service("prod", "fourth", "sg-2"),
+            "'sg-2' does not exist",
+        )
+        .await;
+}
+
+#[tokio::test]
+async fn a_rollback_does_not_bring_back_host_access_that_an_admin_removed() {
+    let fixture = Fixture::create().await;
+    let user = fixture.operator_of("default").await;
+    fixture
+        .server
+        .ok(REGISTER, with_in_container("privileged", json!(true)))
+        .await;
+    fixture.server.ok(REGISTER, plain("app")).await;
+    let deploy = |revision: &str| json!({"serviceName": "api", "taskDefinition": revision, "desiredCount": 0});
+    let update = |revision: &str| {
+        Call::Json(
+            "ecs:UpdateService",
+            json!({"service": "api", "taskDefinition": revision}),
+        )
+    };
+    let completed = async |count: usize| {
+        let is_done = |service: &Service| {
+            service.id.service.as_str() == "api" && service.completed.len() == count
+        };
+        fixture
+            .wait_for("the deployment", |state| {
+                state
+                    .services
+                    .values()
+                    .any(|service| is_done(service))
+                    .then_some(())
+            })
+            .await;
+    };
+
+    fixture
+        .server
+        .ok("ecs:CreateService", deploy("app:1"))
+        .await;
+    completed(1).await;
+    fixture.call(&user, &update("app:1")).await.unwrap();
+    fixture.call(&admin(), &update("app:2")).await.unwrap();
+    completed(2).await;
+
+    fixture
+        .assert_fails(&user, &update("app:1"), "roadstead:UseHost")
+        .await;
+}
+
+#[tokio::test]
+async fn the_upgrade_grants_what_the_services_of_a_users_cluster_use_and_doctor_lists_it() {
+    let fixture = Fixture::create().await;
+    let (owner, other) = (
+        fixture.operator_of("prod").await,
+        fixture.operator_of("default").await,
+    );
+    configure_registry(&fixture).await;
+    let mut definition = with_in_container("image", json!(IMAGE));
+    (definition["taskRoleArn"], definition["networkMode"]) = (ROLE.into(), "host".into());
+    fixture.server.ok(REGISTER, definition.clone()).await;
+    let service = json!({"cluster": "prod", "serviceName": "api", "taskDefinition": "app", "desiredCount": 0});
+    fixture.server.ok("ecs:CreateService", service).await;
+    let register = Call::Json(REGISTER, definition.clone());
+    fixture
+        .assert_fails(&owner, &register, "iam:PassRole")
+        .await;
+
+    let as_stored_by_0_5_0 = Command::ChangeSetting(SettingChange::StrictPermissions(false));
+    fixture
+        .server
+        .api
+        .command(as_stored_by_0_5_0)
+        .await
+        .unwrap();
+    fixture
+        .wait_for("the grants", |state| {
+            state.settings.has_upgrade_grants.then_some(())
+        })
+        .await;
+
+    fixture.call(&owner, &register).await.unwrap();
+    let update = json!({"cluster": "prod", "service": "api", "taskDefinition": "app:2"});
+    fixture
+        .call(&owner, &Call::Json("ecs:UpdateService", update))
+        .await
+        .unwrap();
+    let listed = finding(&fixture, "user operator-prod").await.unwrap();
+    assert!(listed.contains("iam:PassRole on execution"), "{listed}");
+
+    // The grants cover neither another user, nor another cluster, nor the rest of the host.
+    fixture
+        .assert_fails(&other, &register, "iam:PassRole")
+        .await;
+    let grant = json!({"name": "operator-prod", "role": "operator", "cluster": "default"});
+    fixture.rpc(&operators_rpc::PutOperator.0, grant).await;
+    let elsewhere = json!({"serviceName": "api", "taskDefinition": "app:2", "desiredCount": 0});
+    fixture
+        .assert_fails(
+            &owner,
+            &Call::Json("ecs:CreateService", elsewhere),
+            "not authorized",
+        )
+        .await;
+    definition["containerDefinitions"][0]["privileged"] = true.into();
+    fixture
+        .assert_fails(
+            &owner,
+            &Call::Json(REGISTER, definition),
+            "roadstead:UseHost",
+        )
+        .await;
+}
+
+#[tokio::test]
+async fn a_deny_policy_of_aws_locks_a_user_out() {
+    let fixture = Fixture::create().await;
+    let list = Call::Json("ecs:ListClusters", json!({}));
+    for (name, policy) in [
+        ("ann", "AWSDenyAll"),
+        ("bob", "AWSCompromisedKeyQuarantineV3"),
+    ] {
+        let user = fixture.user(name, &["*"], &[]).await;
+        fixture.call(&user, &list).await.unwrap();
+
+        let attachment =
+            json!({"UserName": name, "PolicyArn": format!("arn:aws:iam::aws:policy/{policy}")});
+        fixture.server.ok("iam:AttachUserPolicy", attachment).await;
+        fixture.assert_fails(&user, &list, "explicit deny").await;
+    }
+}
+
+#[tokio::test]
+async fn a_shell_needs_enable_execute_command_even_for_an_admin() {
+    let fixture = Fixture::create().await;
+    let user = fixture.operator_of("default").await;
+    let closed = fixture
+        .server
+        .field(
+            "ecs:RunTask",
+            json!({"taskDefinition": "plain"}),
+            "/tasks/0/taskArn",
+        )
+        .await;
     let shell = |task: &str| {
         Call::Json(
             "ecs:ExecuteCommand",
@@ -407,11 +654,7 @@ async fn strict_permissions_close_the_gaps_and_doctor_predicts_it() {
         )
     };
     fixture
-        .assert_fails(
-            &admin,
-            &shell(&fixture.task),
-            "execute command was not enabled",
-        )
+        .assert_fails(&admin(), &shell(&closed), "execute command was not enabled")
         .await;
     let enabled = json!({"taskDefinition": "plain", "enableExecuteCommand": true});
     let task = fixture

@@ -60,9 +60,12 @@ async fn a_service_keeps_its_own_target_groups_and_gets_no_others_that_are_in_us
         .await;
 
     fixture
-        .call(&alice, &update(&behind("spare")))
-        .await
-        .unwrap();
+        .assert_fails(&alice, &update(&behind("spare")), "RegisterTargets")
+        .await;
+    let Call::Json(action, request) = update(&behind("spare")) else {
+        unreachable!()
+    };
+    fixture.server.ok(action, request).await;
     // An admin shares the group. It is still the service's own.
     let other = json!({"cluster": "prod", "serviceName": "other", "taskDefinition": "plain", "desiredCount": 0, "loadBalancers": behind("spare")});
     fixture.server.ok("ecs:CreateService", other).await;
@@ -122,6 +125,7 @@ async fn an_alias_in_a_named_network_needs_permission_for_the_services_that_look
         let mut definition = plain(family);
         definition["networkMode"] = "awsvpc".into();
         definition["roadstead"] = json!({"networks": [{"name": "shop", "aliases": aliases}]});
+        definition["tags"] = json!([{"key": "roadstead:cluster", "value": "default"}]);
         fixture
             .server
             .ok("ecs:RegisterTaskDefinition", definition)

@@ -154,7 +154,7 @@ fn the_table_has_every_field() {
 
 #[tokio::test]
 async fn every_field_is_applied_or_rejected_by_name() {
-    let server = Server::start().await;
+    let server = Server::start().await.with_security_groups(&["sg-1"]).await;
     let (base, table) = prepare(&server).await;
     let (empty, mut failures) = (Cluster::new(&server).await, Vec::new());
 
@@ -263,7 +263,7 @@ async fn check_survival(empty: &Cluster, base: &Value, edited: &Value) {
 
 #[tokio::test]
 async fn every_part_of_the_scaling_section_is_applied() {
-    let server = Server::start().await;
+    let server = Server::start().await.with_security_groups(&["sg-1"]).await;
     let (base, _) = prepare(&server).await;
     let empty = Cluster::new(&server).await;
 

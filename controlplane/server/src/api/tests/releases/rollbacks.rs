@@ -216,7 +216,11 @@ async fn a_setting_that_the_circuit_breaker_restores_belongs_to_the_file_again()
             .set("/spec/taskDefinitions/0/networkMode", json!("awsvpc"))
             .set("/spec/services/0/networkConfiguration", network)
     };
-    let fixture = Fixture::with(file("web=app:1", &["sg-1"])).await;
+    let mut fixture = Fixture::start().await;
+    fixture.server = fixture.server.with_security_groups(&["sg-1", "sg-2"]).await;
+    fixture
+        .release(file("web=app:1", &["sg-1"]), "SUCCEEDED")
+        .await;
     fixture
         .release(file("web=app:crash", &[]), "ROLLED_BACK")
         .await;

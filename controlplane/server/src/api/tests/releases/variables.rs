@@ -1,5 +1,7 @@
 //! Changing a stored variable is a release, and a rollback undoes it.
 
+use std::collections::BTreeMap;
+
 use roadstead_core::state::encoding;
 use roadstead_core::state::principal::Principal;
 use serde_json::json;
@@ -15,8 +17,8 @@ fn set(changes: &str) -> File {
     File::variables("shop", changes)
 }
 
-/// Returns the service's plain variables, and the names of its secret ones.
-async fn environment(fixture: &Fixture) -> String {
+/// Returns the service's ordinary variables, and the names of its secret ones.
+pub(super) async fn environment(fixture: &Fixture) -> String {
     let server = &fixture.server;
     let revision = server
         .field(
@@ -33,18 +35,29 @@ async fn environment(fixture: &Fixture) -> String {
         .await;
     let container = &response["taskDefinition"]["containerDefinitions"][0];
 
-    let entries = ["environment", "secrets"]
+    let mut entries = BTreeMap::new();
+    for entry in ["environment", "secrets"]
         .into_iter()
         .filter_map(|list| container[list].as_array())
-        .flatten();
-    let entries = entries.map(|entry| {
-        format!(
-            "{}={}",
-            entry["name"].as_str().unwrap(),
-            entry["value"].as_str().unwrap_or("?")
-        )
-    });
-    Vec::from_iter(entries).join(" ")
+        .flatten()
+    {
+        let name = entry["name"].as_str().unwrap();
+        let (is_secret, value) = match entry["valueFrom"].as_str() {
+            Some(secret) if secret.contains("/files/") => {
+                let request = json!({"SecretId": secret});
+                (
+                    false,
+                    server
+                        .field("secretsmanager:GetSecretValue", request, "/SecretString")
+                        .await,
+                )
+            }
+            Some(_) => (true, "?".to_owned()),
+            None => (false, entry["value"].as_str().unwrap().to_owned()),
+        };
+        entries.insert((is_secret, name), format!("{name}={value}"));
+    }
+    Vec::from_iter(entries.into_values()).join(" ")
 }
 
 async fn key(fixture: &Fixture) -> String {

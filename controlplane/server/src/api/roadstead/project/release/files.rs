@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use roadstead_core::ClusterState;
 use roadstead_core::release::variables::secrets;
 use roadstead_core::state::document::project::{Project, variables_prefix};
 use roadstead_core::state::release::ProjectId;
@@ -11,14 +12,16 @@ use roadstead_core::state::release::configuration::{
 use roadstead_project::variables::template::references;
 use roadstead_project::variables::{self, Variables, container};
 use roadstead_project::{Spec, source};
+use roadstead_proto::console::ReleaseRequest;
 use roadstead_proto::ecs::Secret;
 use roadstead_proto::secretsmanager::{
     CreateSecretRequest, GetSecretValueRequest, PutSecretValueRequest, secrets_manager_rpc,
 };
 use tonic::Status;
 
-use super::super::{deployed, inventory};
+use super::super::{deployed, inventory, sealed};
 use super::intent::Intent;
+use super::outside_clients;
 use super::planning::stored_record;
 use crate::api::roadstead::client::{Client, invalid};
 use crate::error::ApiError;
@@ -31,7 +34,7 @@ pub(super) async fn configure(
     client: &Client,
     spec: &mut Spec,
     text: Option<&str>,
-    is_forced: bool,
+    request: &ReleaseRequest,
     intent: &mut Intent,
 ) -> Result<(), Status> {
     let (state, id) = (
@@ -51,8 +54,11 @@ pub(super) async fn configure(
 
     let mut logins = BTreeMap::new();
     if let Some(text) = text.filter(|_| !id.name.is_empty()) {
-        let old = stored.cloned().unwrap_or_default();
-        let mut new = merge(text, stored.map(AsRef::as_ref))?;
+        let old = match stored {
+            Some(stored) => sealed::open(&client.api, &id.name, stored).await?,
+            None => Configuration::default(),
+        };
+        let mut new = merge(text, stored.map(|_| &old))?;
         revive_secrets(spec, &mut new);
 
         if record.preview_of.is_none()
@@ -61,22 +67,33 @@ pub(super) async fn configure(
                 .is_some()
         {
             intent.concerns = concerns(client, spec, &record, &old, &new).await?;
+            intent
+                .concerns
+                .extend(outside_clients::concern(&state, &id, spec));
         }
         // The file that has supplied unchanged values stays their origin, so that its next edit raises no concern.
         if source::changed_file_values(&old, &new).is_empty()
             && let Some((earlier, source)) = old.source.as_ref().zip(new.source.as_mut())
             && earlier.env_files == source.env_files
+            && earlier.checkout.is_some() == source.checkout.is_some()
         {
             source.checkout.clone_from(&earlier.checkout);
         }
 
-        apply_variables(spec, &mut new, secrets(&state, &id).into_keys().collect())?;
+        apply_variables(
+            &state,
+            spec,
+            &mut new,
+            secrets(&state, &id).into_keys().collect(),
+        )?;
         logins.clone_from(&old.login_secrets);
         spec.configuration = Some(new.into());
     }
     resolve_logins(client, spec, &id, &logins).await?;
 
-    if is_strict && !is_forced && !intent.concerns.is_empty() {
+    // A plan only lists the concerns, so that `ctl` can ask on a terminal.
+    let is_submitted = request.client_token.is_some();
+    if (is_strict || is_submitted) && !request.force() && !intent.concerns.is_empty() {
         intent.problems.append(&mut intent.concerns);
         intent.problems.push(format!(
             "to deploy this to {} anyway, pass --force",
@@ -176,11 +193,14 @@ pub(super) fn write_secret(
     });
 }
 
+/// Gives the containers their values, and seals those that are not in Git.
 fn apply_variables(
+    state: &ClusterState,
     spec: &mut Spec,
     configuration: &mut Configuration,
     mut secrets: BTreeSet<String>,
 ) -> Result<(), Status> {
+    let mut sealer = sealed::sealer(spec);
     let (project, prefix) = (&spec.record.name, variables_prefix(&spec.record.name));
     let containers = spec
         .task_definitions
@@ -214,6 +234,11 @@ fn apply_variables(
     variables
         .apply(&mut spec.task_definitions, None)
         .map_err(invalid)?;
+
+    *configuration = sealer
+        .seal(&variables, &mut spec.task_definitions)
+        .map_err(invalid)?;
+    sealed::store(state, spec, sealer);
     variables::remove_constants(configuration);
     Ok(())
 }

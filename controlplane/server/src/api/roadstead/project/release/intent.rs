@@ -58,7 +58,7 @@ pub(super) async fn read(
                     client,
                     &mut spec,
                     configuration.as_deref(),
-                    request.force(),
+                    request,
                     &mut intent,
                 )
                 .await?;

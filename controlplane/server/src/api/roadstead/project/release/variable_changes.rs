@@ -13,6 +13,7 @@ use roadstead_core::state::release::{ProjectId, Status as ReleaseStatus};
 use roadstead_core::state::service::Scheduling;
 use roadstead_core::state::task_definition::extensions::TEMPLATE_SECRET;
 use roadstead_project::defaults::DAEMON;
+use roadstead_project::variables::sealed::{Sealer, open};
 use roadstead_project::variables::template::{INHERITED, references};
 use roadstead_project::variables::{self, Variables};
 use roadstead_project::{Policy, Spec};
@@ -21,7 +22,7 @@ use roadstead_proto::ecs::{CreateServiceRequest, RunTaskRequest};
 use roadstead_proto::secretsmanager::CreateSecretRequest;
 use tonic::Status;
 
-use super::super::{delegation, deployed};
+use super::super::{delegation, deployed, sealed};
 use super::files::write_secret;
 use super::intent::Intent;
 use super::planning::stored_record;
@@ -77,6 +78,7 @@ pub(super) async fn spec(
     };
     let old_secrets = secrets(&state, &id);
     let mut edit = Edit {
+        sealer: sealed::sealer(&mut spec),
         state: &state,
         configuration: old.clone(),
         secrets: old_secrets.clone(),
@@ -86,8 +88,10 @@ pub(super) async fn spec(
     let Edit {
         configuration: mut new,
         secrets: new_secrets,
+        sealer,
         ..
     } = edit;
+    sealed::store(&state, &mut spec, sealer);
 
     check_file_variables(client, &spec, &new)?;
 
@@ -268,6 +272,7 @@ fn check_releases(state: &ClusterState, id: &ProjectId, intent: &mut Intent) -> 
 struct Edit<'a> {
     state: &'a ClusterState,
     spec: &'a mut Spec,
+    sealer: Sealer,
     configuration: Configuration,
     /// By variable: the current version.
     secrets: BTreeMap<String, String>,
@@ -292,7 +297,7 @@ impl Edit<'_> {
             if variable.secret() || elsewhere.contains(&name) || self.secrets.contains_key(&name) {
                 self.set_secret(name, variable.value.unwrap_or_default())?;
             } else {
-                self.set_plain(name, variable.value.unwrap_or_default());
+                self.set_plain(name, variable.value());
             }
         }
         changes
@@ -305,7 +310,7 @@ impl Edit<'_> {
             .variables
             .iter()
             .map(|(name, variable)| match variable {
-                Variable::Plain(value) => name.len() + value.len(),
+                Variable::Plain(text) => name.len() + open(text, &self.sealer.values).len(),
                 Variable::Secret(_) => 0,
             });
         if sizes.sum::<usize>() > MAX_BYTES || self.configuration.variables.len() > MAX_VARIABLES {
@@ -317,8 +322,8 @@ impl Edit<'_> {
         Ok(())
     }
 
-    fn set_plain(&mut self, name: String, value: String) {
-        let variable = Variable::Plain(value);
+    fn set_plain(&mut self, name: String, value: &str) {
+        let variable = Variable::Plain(self.sealer.stored_value(value));
         if self
             .configuration
             .variables

@@ -3,11 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use roadstead_core::Command;
+use roadstead_core::id::SecretName;
 use roadstead_core::removal::{self, Next};
 use roadstead_core::state::document::project::{Project, Resource, ResourceKind as Kind};
 use roadstead_core::state::release::configuration::Configuration;
 use roadstead_core::state::release::{Declarations, ProjectId, ReleaseChange};
 use roadstead_core::volumes::secrets;
+use roadstead_project::variables::container::secret_name;
 use roadstead_wire::Fault;
 
 use super::super::inventory::Inventory;
@@ -234,6 +237,9 @@ impl<'a> Pass<'a> {
                 ..self.project.clone()
             });
 
+        if variables.is_none() || remainder.is_none() {
+            self.delete_sealed_values().await?;
+        }
         let state =
             document::change(self.api, &self.id.key(), |_, _| Ok(remainder.clone())).await?;
         if state.declarations.contains_key(self.id) {
@@ -253,6 +259,27 @@ impl<'a> Pass<'a> {
                 declarations,
             };
             self.api.command(change.at(clock::now())).await?;
+        }
+        Ok(())
+    }
+
+    async fn delete_sealed_values(&self) -> Result<(), ApiError> {
+        let state = self.api.newest();
+        let hashes = state
+            .configuration(self.id)
+            .into_iter()
+            .flat_map(|stored| stored.sealed_values());
+        let names = BTreeSet::from_iter(
+            hashes.map(|hash| SecretName::new(secret_name(&self.id.name, hash))),
+        );
+
+        for name in names
+            .into_iter()
+            .filter(|name| state.secrets.contains_key(name))
+        {
+            self.api
+                .command(Command::DeleteSecret { name, due: None })
+                .await?;
         }
         Ok(())
     }

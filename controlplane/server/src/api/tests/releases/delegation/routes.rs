@@ -30,7 +30,7 @@ async fn routes_do_not_cross_clusters() {
         elb(&fixture, user, "CreateRule", rule.clone(), expected).await;
     }
     let target = json!({"targetGroupArn": forward(&fixture, "web")[0]["TargetGroupArn"], "containerName": "app", "containerPort": 80});
-    let service = json!({"cluster": "other", "serviceName": "web", "taskDefinition": "web", "desiredCount": 0, "loadBalancers": [target]});
+    let service = json!({"cluster": "other", "serviceName": "web", "taskDefinition": "web:1", "desiredCount": 0, "loadBalancers": [target]});
     fixture
         .server
         .rejects(
