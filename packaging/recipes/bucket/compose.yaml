@@ -35,6 +35,8 @@ services:
     init: true
     volumes: [bucket-data:/data]
     networks: [bucket, backups]
+    # The S3 server also listens on a gRPC port, where a client could add keys without authentication.
+    labels: {roadstead.network-ports: "8333"}
     mem_reservation: 256m
     restart: always
     stop_grace_period: 30s

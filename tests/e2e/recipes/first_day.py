@@ -58,7 +58,8 @@ with diagnosis():
     contains(ctl(python + shlex.quote("import boto3; boto3.client('s3').list_objects_v2(Bucket='backups')"), code=1), "AccessDenied")
     contains(ctl(python + shlex.quote("import redis; redis.Redis('valkey').ping()"), code=1), "AuthenticationError")
     contains(shell("curl -s bucket:8333/app/invoices/1", "postgres"), "AccessDenied")
-    shell("curl -s bucket:8888/buckets/app/invoices/1", "postgres", code=7)
+    for port in 8888, 18333:
+        shell(f"curl -s --connect-timeout 2 bucket:{port}", "postgres", code=28)
 
     step("Valkey does not run as root")
     assert shell("stat -c %U:%a /data/appendonlydir", "valkey").strip() == "valkey:700"

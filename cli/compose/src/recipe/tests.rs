@@ -265,6 +265,7 @@ fn a_copy_with_a_known_fault_gets_a_warning() {
     assert_eq!(faults(), "");
 
     for (recipe, current, released) in [
+        ("bucket", "roadstead.network-ports", "other"),
         ("bucket", "seaweedfs:", "seaweedfs:4.18 #"),
         ("valkey", "chmod 644", "test -f"),
         ("postgres", "MAX_WAL_PERCENT", "OTHER"),

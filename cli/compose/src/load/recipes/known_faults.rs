@@ -11,6 +11,12 @@ pub(super) fn find(text: &str) -> Option<&'static str> {
         );
     }
 
+    if text.contains("-s3.ip.bind=0.0.0.0") && !text.contains("roadstead.network-ports") {
+        return Some(
+            "connected services can add keys through SeaweedFS's gRPC port; add `labels: {roadstead.network-ports: \"8333\"}` to the service",
+        );
+    }
+
     if text.contains(">/dev/shm/valkey.conf")
         && !["chmod", "chown"].iter().any(|fix| text.contains(fix))
     {

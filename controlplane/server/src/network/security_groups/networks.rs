@@ -21,24 +21,17 @@ use crate::network::named::memberships;
 const HOSTS: &str = "network:hosts";
 /// Allows every outbound connection.
 const OUTBOUND: &str = "network:outbound";
+/// A container's label with the only TCP ports of its task that the other tasks of its networks can connect to.
+const PORTS_LABEL: &str = "roadstead.network-ports";
 
 impl SecurityGroups {
     /// Adds the groups of a task's networks, and returns the groups that the task is a member of.
     pub(super) fn add_networks(&mut self, state: &ClusterState, task: &Task) -> BTreeSet<String> {
-        let rule = |egress, peer| SecurityGroupRule {
-            egress,
-            peer: Some(peer),
-            ..SecurityGroupRule::default()
-        };
+        let ports = listed_ports(state, task);
         for network in networks(state, task) {
             self.rules
-                .entry(group_id(task, network))
-                .or_insert_with_key(|id| {
-                    vec![
-                        rule(false, Peer::Group(id.clone())),
-                        rule(true, Peer::Group(id.clone())),
-                    ]
-                });
+                .entry(rules_id(task, network, ports))
+                .or_insert_with(|| network_rules(&group_id(task, network), ports));
             self.rules
                 .entry(OUTBOUND.to_owned())
                 .or_insert_with(|| vec![rule(true, Peer::Range(Cidr::default()))]);
@@ -56,14 +49,24 @@ impl SecurityGroups {
                 .entry(range.group_id())
                 .or_insert_with(|| vec![range.rule()]);
         }
-        self.groups_of(state, task)
+        let mut groups = self.groups_of(state, task);
+        groups.extend(
+            networks(state, task)
+                .iter()
+                .map(|network| group_id(task, network)),
+        );
+        groups
     }
 
     pub(super) fn groups_of(&self, state: &ClusterState, task: &Task) -> BTreeSet<String> {
         let networks = networks(state, task);
         let has = |access| networks.iter().any(|network| network.access == access);
-        let mut groups =
-            BTreeSet::from_iter(networks.iter().map(|network| group_id(task, network)));
+        let ports = listed_ports(state, task);
+        let mut groups = BTreeSet::from_iter(
+            networks
+                .iter()
+                .map(|network| rules_id(task, network, ports)),
+        );
         groups.extend(ports_for_hosts(state, task).iter().map(PortRange::group_id));
         if networks.is_empty() || has(NetworkAccess::Open) {
             groups.extend(self.effective(
@@ -88,6 +91,49 @@ fn networks<'a>(state: &'a ClusterState, task: &Task) -> &'a [NetworkMembership]
 
 fn group_id(task: &Task, network: &NetworkMembership) -> String {
     format!("network:{}/{}", task.cluster, network.name)
+}
+
+/// A task that lists its ports is a member of its network's group, but gets the rules of another.
+fn rules_id(task: &Task, network: &NetworkMembership, ports: Option<&str>) -> String {
+    let id = group_id(task, network);
+    ports.map(|ports| format!("{id}:{ports}")).unwrap_or(id)
+}
+
+fn listed_ports<'a>(state: &'a ClusterState, task: &Task) -> Option<&'a str> {
+    let mut containers = state
+        .task_definitions
+        .get(&task.task_definition)?
+        .content
+        .containers
+        .iter();
+    containers.find_map(|container| container.docker_labels.get(PORTS_LABEL).map(String::as_str))
+}
+
+fn network_rules(members: &str, ports: Option<&str>) -> Vec<SecurityGroupRule> {
+    let [inbound, outbound] =
+        [false, true].map(|egress| rule(egress, Peer::Group(members.to_owned())));
+    let Some(ports) = ports else {
+        return vec![inbound, outbound];
+    };
+
+    let ports = ports
+        .split(',')
+        .filter_map(|port| port.trim().parse::<u16>().ok());
+    let admitted = ports.map(|port| SecurityGroupRule {
+        protocol: Some(TCP),
+        from: Some(port.into()),
+        to: Some(port.into()),
+        ..inbound.clone()
+    });
+    admitted.chain([outbound]).collect()
+}
+
+fn rule(egress: bool, peer: Peer) -> SecurityGroupRule {
+    SecurityGroupRule {
+        egress,
+        peer: Some(peer),
+        ..SecurityGroupRule::default()
+    }
 }
 
 /// Consecutive container ports that hosts can connect to. Each range is a group with one rule.
@@ -188,6 +234,21 @@ pub(super) fn published_ports(state: &ClusterState, task: &Task) -> Vec<Publishe
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_task_that_lists_its_ports_admits_its_network_to_no_other() {
+        let inbound = |ports| {
+            let rules = network_rules("network:default/bucket", ports).into_iter();
+            Vec::from_iter(
+                rules
+                    .filter(|rule| !rule.egress)
+                    .map(|rule| (rule.from, rule.to)),
+            )
+        };
+        assert_eq!(inbound(None), [(None, None)]);
+        assert_eq!(inbound(Some("8333")), [(Some(8333), Some(8333))]);
+        assert_eq!(inbound(Some("all")), []);
+    }
 
     #[test]
     fn hosts_are_admitted_only_to_the_listed_ports() {
