@@ -4,6 +4,7 @@
 //! running jobs. `group` finds the volumes that belong together, `placement` chooses hosts, and `writers` keeps a renamed service off its
 //! predecessor's data. `secrets` keeps a project's secrets with its deleted volumes.
 
+pub(crate) mod downgrade;
 mod group;
 mod placement;
 mod plan;

@@ -3,7 +3,7 @@
 //! Old tasks that die during a rollout are replaced from the old revision, so a new revision that never starts cannot
 //! take the service below its floor. Only a proven deployment qualifies. The last completed one is preferred, then one
 //! whose revision completed before, then one that is running or was running when the rollout began. A failed deployment
-//! never qualifies.
+//! never qualifies, and neither does the older image of a database whose upgrade has failed.
 
 use std::collections::BTreeSet;
 
@@ -13,6 +13,7 @@ use crate::id::TaskId;
 use crate::state::ClusterState;
 use crate::state::service::{Deployment, RolloutState, Service, ServiceStatus};
 use crate::state::task::{DesiredStatus, LastStatus};
+use crate::volumes::downgrade;
 
 /// A number of tasks to start for one deployment.
 #[derive(Debug, Clone, Copy)]
@@ -23,7 +24,10 @@ pub(super) struct Start<'a> {
 
 /// Returns the older deployment whose revision replaces old tasks that die.
 pub(crate) fn incumbent<'a>(state: &ClusterState, service: &'a Service) -> Option<&'a Deployment> {
-    most_proved(state, service, service.deployments.iter().skip(1))
+    let has_failed = service.primary().rollout_state == RolloutState::Failed;
+    most_proved(state, service, service.deployments.iter().skip(1)).filter(|older| {
+        !(has_failed && downgrade::is_unsafe(state, service, &older.task_definition))
+    })
 }
 
 /// Returns the incumbent of a deployment that would begin now.

@@ -1,13 +1,13 @@
 //! Chooses the steps that a rollback undoes, and the services that it leaves as they are.
 
-mod data;
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::fitness::first_start;
 use crate::id::TaskDefinitionId;
 use crate::state::release::{Baseline, Exemption, Kind, Release, Status, Step, Verb};
 use crate::state::service::{Service, ServiceStatus};
+use crate::volumes::downgrade;
+pub use crate::volumes::downgrade::images;
 use crate::{ClusterState, Rejection};
 
 #[derive(Debug)]
@@ -103,7 +103,7 @@ fn undo<'a>(state: &ClusterState, releases: &[&'a Release], is_automatic: bool) 
     let history = releases
         .first()
         .map(|first| state.releases_of(&first.id.cluster, &first.id.project));
-    let applications = data::application_images(state, &history.unwrap_or_default());
+    let applications = downgrade::application_images(state, &history.unwrap_or_default());
 
     let (mut exemptions, mut spared) = (BTreeMap::new(), BTreeSet::new());
     for (name, own) in &by_service {
@@ -119,29 +119,30 @@ fn undo<'a>(state: &ClusterState, releases: &[&'a Release], is_automatic: bool) 
         let heirs = Vec::from_iter(by_service.iter().filter_map(|(other, steps)| {
             let returns = other == name || own[0].verb == Verb::Create && active(other).is_none();
             let previous = earliest(steps)
-                .filter(|previous| returns && data::is_shared(state, previous, current))?;
+                .filter(|previous| returns && downgrade::is_shared(state, previous, current))?;
             Some((*other, previous))
         }));
         let is_downgrade = !heirs.is_empty()
-            && heirs
-                .iter()
-                .all(|(_, previous)| data::is_downgrade(state, service, previous, &applications));
+            && heirs.iter().all(|(_, previous)| {
+                downgrade::is_downgrade(state, service, previous, &applications)
+            });
         let has_run = || {
             let mut revisions = deployed(own).chain([current]);
             revisions.any(|revision| {
                 images(state, revision) == images(state, current)
-                    && data::has_run(state, service, revision)
+                    && downgrade::has_run(state, service, revision)
             })
         };
         // After a failure, the new volume is more likely the cause than the place of newer data.
         let has_moved = !is_automatic
-            && earliest(own).is_some_and(|previous| data::is_replaced(state, previous, current));
+            && earliest(own)
+                .is_some_and(|previous| downgrade::is_replaced(state, previous, current));
         let is_known =
             service.primary().rolls_back || deployed(own).any(|revision| revision == current);
         // Such as the bucket of a database that stays.
         let is_new_store = own[0].verb == Verb::Create
             && heirs.is_empty()
-            && data::is_shared(state, current, current);
+            && downgrade::is_shared(state, current, current);
         // The next release would find half of its import, and succeed.
         let is_importing =
             is_automatic && is_new_store && first_start::is_under_way(state, service);
@@ -201,9 +202,9 @@ fn deletion_after_upgrade<'a>(
 ) -> Option<&'a Step> {
     let deletion = steps.last().filter(|last| last.verb == Verb::Delete)?;
     let (first, last) = (earliest(steps)?, deletion.previous_revision.as_ref()?);
-    let is_upgraded = data::database_images(state, last, applications)
+    let is_upgraded = downgrade::database_images(state, last, applications)
         .any(|image| !images(state, first).contains(image));
-    (is_upgraded && data::is_shared(state, first, last)).then_some(deletion)
+    (is_upgraded && downgrade::is_shared(state, first, last)).then_some(deletion)
 }
 
 /// Returns a service's target groups, and the listeners and rules that forward to them, by the names of their steps.
@@ -237,14 +238,4 @@ fn routes(state: &ClusterState, service: &Service) -> Vec<(Kind, String)> {
         }
     }
     routes
-}
-
-/// Returns the images of a revision's containers.
-#[must_use]
-pub fn images<'a>(state: &'a ClusterState, revision: &TaskDefinitionId) -> BTreeSet<&'a str> {
-    let definition = state.task_definitions.get(revision).into_iter();
-    let containers = definition.flat_map(|definition| &definition.content.containers);
-    containers
-        .map(|container| container.image.as_str())
-        .collect()
 }

@@ -47,6 +47,9 @@ pub struct Settings {
     /// Set by the first atomic write. Until then, `apply` follows the rules of logs from before format 13.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_atomic_writes: bool,
+    /// Set by the leader, once no server of 0.5.0 remains. See [`SettingChange::AdoptSafeDefaults`].
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_safe_defaults: bool,
 }
 
 impl Settings {
@@ -113,6 +116,7 @@ impl Default for Settings {
             restarts_sources: false,
             has_higher_limits: false,
             has_atomic_writes: false,
+            has_safe_defaults: false,
         }
     }
 }

@@ -7,9 +7,11 @@ use crate::fitness::healthy_by_time;
 use crate::id::{DeploymentId, ServiceId, TaskId};
 use crate::state::ClusterState;
 use crate::state::document::project::express;
+use crate::state::release::Exemption;
 use crate::state::service::failure::{Failure, RollbackTarget};
 use crate::state::service::{Connectivity, RolloutState, Service, circuit_breaker};
 use crate::state::task::{DesiredStatus, Task};
+use crate::volumes::downgrade;
 use crate::{Event, Rejection, Timestamp, wording};
 
 impl ClusterState {
@@ -46,6 +48,11 @@ impl ClusterState {
     ) -> Vec<Event> {
         let service = &self.services[id];
         let rollback = rollback.zip(self.way_back(service));
+        let pauses = failure != Failure::Stopped
+            && rollback.as_ref().is_some_and(|(_, target)| {
+                downgrade::is_unsafe(self, service, &target.task_definition)
+            });
+        let rollback = rollback.filter(|_| !pauses);
         let (deployment, shifted) = (
             service.primary().id,
             service.primary().progress.keeps_old_tasks(),
@@ -72,6 +79,13 @@ impl ClusterState {
             service.steady = false;
             service.archive(at);
         });
+        if pauses {
+            self.tell(
+                id,
+                &format!("is not rolled back: {}.", Exemption::Database),
+                at,
+            );
+        }
         self.note_split_changed(id);
         if shifted || rollback.is_some() {
             self.routing_version = self.version;

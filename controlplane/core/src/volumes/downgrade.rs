@@ -2,16 +2,48 @@
 
 use std::collections::BTreeSet;
 
-use super::images;
 use crate::ClusterState;
 use crate::id::TaskDefinitionId;
-use crate::state::document::project::WEB_PORTS;
+use crate::state::document::project::{self, WEB_PORTS};
 use crate::state::release::{Kind, Release};
 use crate::state::service::Service;
 use crate::state::task::StopCode;
 
+/// Returns whether a project's database must stay stopped after a failed deployment, because `previous` may not read its files.
+pub(crate) fn is_unsafe(
+    state: &ClusterState,
+    service: &Service,
+    previous: &TaskDefinitionId,
+) -> bool {
+    let (id, current) = (&service.id, &service.spec.task_definition);
+    // Otherwise, tasks of the older image are still using the files.
+    let has_stopped_first = service
+        .spec
+        .deployment_configuration
+        .minimum_healthy_percent
+        == 0
+        && state
+            .task_definitions
+            .get(current)
+            .is_some_and(|definition| !definition.content.has_replica_volumes());
+    let project =
+        project::owner(service).filter(|_| state.settings.has_safe_defaults && has_stopped_first);
+    let Some(project) = project.filter(|_| is_shared(state, previous, current)) else {
+        return false;
+    };
+
+    // Stopped tasks are forgotten, so only evidence that the older revision was the last to run makes it safe.
+    let tasks = state.live_tasks_of(id).chain(state.stopped_tasks_of(id));
+    let last = tasks
+        .filter(|task| task.stop_code != Some(StopCode::TaskFailedToStart))
+        .max_by_key(|task| task.created_at);
+    let applications = application_images(state, &state.releases_of(&id.cluster, project));
+    last.is_none_or(|task| task.task_definition != *previous)
+        && is_downgrade(state, service, previous, &applications)
+}
+
 /// Returns the images that do not convert their own data, so that an older one can follow them.
-pub(super) fn application_images<'a>(
+pub(crate) fn application_images<'a>(
     state: &'a ClusterState,
     history: &[&Release],
 ) -> BTreeSet<&'a str> {
@@ -48,7 +80,7 @@ fn program(image: &str) -> &str {
 }
 
 /// Returns whether `previous` would run another image than the service does now, apart from the application's.
-pub(super) fn is_downgrade(
+pub(crate) fn is_downgrade(
     state: &ClusterState,
     service: &Service,
     previous: &TaskDefinitionId,
@@ -69,7 +101,7 @@ pub(super) fn is_downgrade(
     database_images(state, current, applications).any(|image| has_moved || !earlier.contains(image))
 }
 
-pub(super) fn database_images<'a>(
+pub(crate) fn database_images<'a>(
     state: &'a ClusterState,
     revision: &TaskDefinitionId,
     applications: &BTreeSet<&str>,
@@ -101,7 +133,7 @@ fn is_built(state: &ClusterState, image: &str) -> bool {
 }
 
 /// Returns whether a container of this revision has started, or may be starting right now.
-pub(super) fn has_run(
+pub(crate) fn has_run(
     state: &ClusterState,
     service: &Service,
     revision: &TaskDefinitionId,
@@ -113,7 +145,7 @@ pub(super) fn has_run(
         })
 }
 
-pub(super) fn is_shared(
+pub(crate) fn is_shared(
     state: &ClusterState,
     one: &TaskDefinitionId,
     other: &TaskDefinitionId,
@@ -122,7 +154,7 @@ pub(super) fn is_shared(
 }
 
 /// Returns whether each revision writes to a place that the other does not have.
-pub(super) fn is_replaced(
+pub(crate) fn is_replaced(
     state: &ClusterState,
     one: &TaskDefinitionId,
     other: &TaskDefinitionId,
@@ -136,4 +168,14 @@ fn written<'a>(state: &'a ClusterState, revision: &TaskDefinitionId) -> BTreeSet
     definition.map_or_else(BTreeSet::new, |definition| {
         definition.content.written_data()
     })
+}
+
+/// Returns the images of a revision's containers.
+#[must_use]
+pub fn images<'a>(state: &'a ClusterState, revision: &TaskDefinitionId) -> BTreeSet<&'a str> {
+    let definition = state.task_definitions.get(revision).into_iter();
+    let containers = definition.flat_map(|definition| &definition.content.containers);
+    containers
+        .map(|container| container.image.as_str())
+        .collect()
 }
