@@ -108,7 +108,7 @@ async fn release(
                 exemptions: undo.exemptions,
             }
         }
-        Next::Wait(_) | Next::CompleteJob(_) => {
+        Next::Wait(_) | Next::CompleteJob(_) | Next::StopForJob(_) => {
             unreachable!("a wait is no step, and the release has no job")
         }
     };

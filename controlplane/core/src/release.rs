@@ -32,6 +32,8 @@ pub enum Next {
     Wait(Wait),
     /// Apply these steps in one write.
     Apply(Range<usize>),
+    /// Stop these tasks, because the next step is a job that writes to their data.
+    StopForJob(Vec<TaskId>),
     /// Record in the project that this revision of a job has succeeded.
     CompleteJob(TaskDefinitionId),
     /// Plan a rollback, and start it.
@@ -46,7 +48,7 @@ pub enum Wait {
     /// A job that another release or an older client has started.
     EarlierJob(TaskId),
     Deployments(Vec<String>),
-    Deletion(String),
+    Stop(String),
 }
 
 impl fmt::Display for Wait {
@@ -61,7 +63,7 @@ impl fmt::Display for Wait {
             Self::Deployments(services) => {
                 write!(formatter, "the deployment of {}", services.join(", "))
             }
-            Self::Deletion(service) => write!(formatter, "the tasks of {service} to stop"),
+            Self::Stop(service) => write!(formatter, "the tasks of {service} to stop"),
         }
     }
 }
@@ -111,7 +113,9 @@ pub fn next(
         _ if is_blocked && pending.is_empty() => Next::Record(Progress::End(failures)),
         _ if is_blocked => Next::Wait(Wait::Deployments(pending)),
         Some(step) => obstacle(state, release, step)
-            .map_or(Next::Apply(release.next..release.next + 1), Next::Wait),
+            .map(Next::Wait)
+            .or_else(|| job::stop_writers(state, release, step))
+            .unwrap_or(Next::Apply(release.next..release.next + 1)),
         None if release.next < release.steps.len() => {
             Next::Apply(release.next..release.steps.len())
         }
@@ -147,11 +151,7 @@ pub fn after_failure(
 /// Returns the services that a release has not yet brought to their final revision.
 #[must_use]
 pub fn unfinished_services<'a>(state: &ClusterState, release: &'a Release) -> BTreeSet<&'a str> {
-    let steps = release
-        .steps
-        .iter()
-        .skip(release.next)
-        .filter(|step| step.kind == Kind::Service);
+    let steps = release.pending_services();
     let deploying = release.services.iter().filter(|(name, member)| {
         member.deployment.is_some()
             && !matches!(
@@ -186,5 +186,5 @@ fn obstacle(state: &ClusterState, release: &Release, step: &Step) -> Option<Wait
     }
     let service = state.services.get(&release.id.service(&step.name))?;
     (step.kind == Kind::Service && service.status == ServiceStatus::Draining)
-        .then(|| Wait::Deletion(step.name.clone()))
+        .then(|| Wait::Stop(step.name.clone()))
 }

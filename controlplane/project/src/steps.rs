@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use roadstead_core::state::release::{Difference, Kind, Step, Verb};
 
 use crate::difference::HIDDEN;
+use crate::spec::writers::successors;
+use crate::storage::written_data;
 use crate::{Action, Change, Current, Revision, Spec, rollback};
 
 /// For each step in the history.
@@ -49,6 +51,8 @@ pub fn from_plan(project: &Spec, current: &Current, changes: &[Change]) -> Vec<(
                 .cloned()
                 .collect();
         }
+        step.waits_for
+            .extend(exclusive_jobs(project, current, change));
         if let Action::RunJob(job) = &change.action {
             step.restarts = job.restarts;
         }
@@ -62,6 +66,55 @@ pub fn from_plan(project: &Spec, current: &Current, changes: &[Change]) -> Vec<(
     let has_step =
         |change: &&Change| change.action != Action::Keep && !change.action.is_prerequisite();
     changes.iter().filter(has_step).map(convert).collect()
+}
+
+/// Returns the jobs that write to the data of a service which stops first, and that the service or its successor waits for.
+fn exclusive_jobs(project: &Spec, current: &Current, change: &Change) -> Vec<String> {
+    let name = &change.name;
+    let is_replaced = match change.action {
+        Action::UpdateService(_) => change
+            .differences
+            .iter()
+            .any(|field| field.path == "taskDefinition"),
+        Action::DeleteService => true,
+        _ => false,
+    };
+    let rollout = current
+        .services
+        .get(name)
+        .and_then(|service| service.deployment_configuration.as_ref());
+    let stops_first = rollout.is_some_and(|rollout| rollout.minimum_healthy_percent == Some(0));
+    let Some(data) = current
+        .written_data
+        .get(name)
+        .filter(|_| is_replaced && stops_first)
+    else {
+        return Vec::new();
+    };
+
+    let mut awaited = BTreeSet::new();
+    let mut unvisited = Vec::from_iter(successors(project, name).into_iter().chain([name.clone()]));
+    while let Some(next) = unvisited.pop() {
+        let dependencies = project.depends_on.get(&next).into_iter().flatten();
+        unvisited.extend(
+            dependencies
+                .filter(|dependency| awaited.insert(dependency.as_str()))
+                .cloned(),
+        );
+    }
+
+    let is_job = |family: &str| {
+        project
+            .jobs
+            .iter()
+            .any(|job| job.run.task_definition() == family)
+    };
+    let definitions = project.task_definitions.iter();
+    definitions
+        .filter(|definition| is_job(definition.family()) && awaited.contains(definition.family()))
+        .filter(|job| written_data(job).any(|written| data.iter().any(|own| own == written)))
+        .map(|job| job.family().to_owned())
+        .collect()
 }
 
 /// Hides the URLs of hooks and alarms, which only users who can change them may read.

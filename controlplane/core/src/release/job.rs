@@ -5,9 +5,9 @@ use std::time::Duration;
 use super::{Next, Wait, after_failure};
 use crate::id::{ClusterName, TaskId};
 use crate::state::document::project::JOB_STARTED_BY;
-use crate::state::release::{Cause, Failure, Job, Kind, Progress, Release};
+use crate::state::release::{Cause, Failure, Job, Kind, Progress, Release, Step};
 use crate::state::schedule::outcome::essential_containers;
-use crate::state::task::{StopCode, Task};
+use crate::state::task::{DesiredStatus, StopCode, Task};
 use crate::{ClusterState, Timestamp, wording};
 
 /// Multiplied by the number of attempts, up to ten.
@@ -98,6 +98,24 @@ fn end(state: &ClusterState, task: &Task) -> End {
         ))
     });
     failure.map_or(End::Succeeded, End::Exited)
+}
+
+/// Returns the action that gets a job's data to itself, or `None` once it has.
+pub(super) fn stop_writers(state: &ClusterState, release: &Release, job: &Step) -> Option<Next> {
+    let (mut running, mut stopping) = (Vec::new(), None);
+    for name in release.yielding_to(job) {
+        for task in state.live_tasks_of(&release.id.service(name)) {
+            match task.desired_status {
+                DesiredStatus::Running => running.push(task.id.clone()),
+                DesiredStatus::Stopped => stopping = Some(Wait::Stop(name.to_owned())),
+            }
+        }
+    }
+    if running.is_empty() {
+        stopping.map(Next::Wait)
+    } else {
+        Some(Next::StopForJob(running))
+    }
 }
 
 /// Returns a task of this job that has not stopped. Two migrations must not overlap.

@@ -254,6 +254,21 @@ impl Release {
         })
     }
 
+    /// Returns the steps for services that are not applied yet.
+    pub(crate) fn pending_services(&self) -> impl Iterator<Item = &Arc<Step>> {
+        self.steps
+            .iter()
+            .skip(self.next)
+            .filter(|step| step.kind == Kind::Service)
+    }
+
+    /// Returns the services that must have no task while this job runs.
+    pub(crate) fn yielding_to<'a>(&'a self, job: &'a Step) -> impl Iterator<Item = &'a str> {
+        self.pending_services()
+            .filter(|step| job.kind == Kind::Job && step.waits_for.contains(&job.name))
+            .map(|step| step.name.as_str())
+    }
+
     /// Returns the steps that were applied before any rollback.
     pub fn applied_steps(&self) -> impl Iterator<Item = &Step> {
         let forward = self.rollback_start.unwrap_or(self.next);

@@ -2,6 +2,8 @@
 //!
 //! When a file renames a database, or gives its volume to another service, the old task must end before the new one starts. The project's
 //! record has the groups of writers that its files have declared. Tasks outside these groups, such as those of the ECS API, are not affected.
+//!
+//! A service that has stopped for a job of its release stays stopped in the same way.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,6 +12,7 @@ use crate::id::{ClusterName, ContainerInstanceId};
 use crate::state::document;
 use crate::state::document::project::{self, Project, Writers};
 use crate::state::keys::ServiceKey;
+use crate::state::release::{Kind, Release, Status};
 use crate::state::service::{Service, ServiceStatus};
 use crate::state::task::{DesiredStatus, Task};
 use crate::state::task_definition::TaskDefinition;
@@ -77,28 +80,37 @@ pub fn known(state: &ClusterState, cluster: &ClusterName, project: &Project) -> 
     remaining.collect()
 }
 
-/// A task that must end before another service's task starts.
+/// Why a service's task cannot start yet.
 #[derive(Debug)]
-pub(crate) struct Conflict<'a> {
-    task: &'a Task,
-    service: &'a str,
-    data: &'a str,
+pub(crate) enum Conflict<'a> {
+    /// A task of another service must end first.
+    Service {
+        task: &'a Task,
+        service: &'a str,
+        data: &'a str,
+    },
+    /// The service has stopped for a job of its release.
+    Job,
 }
 
 impl Conflict<'_> {
-    /// Returns the service's problem. Waiting for a task that is already stopping is none.
+    /// Returns the service's problem. Waiting for a job, or for a task that is already stopping, is none.
     pub(crate) fn problem(&self) -> Option<String> {
-        (self.task.desired_status == DesiredStatus::Running).then(|| self.to_string())
+        matches!(self, Self::Service { task, .. } if task.desired_status == DesiredStatus::Running)
+            .then(|| self.to_string())
     }
 }
 
 impl std::fmt::Display for Conflict<'_> {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self {
+        let Self::Service {
             task,
             service,
             data,
-        } = self;
+        } = self
+        else {
+            return formatter.write_str("waits for a job that writes to its data");
+        };
         write!(
             formatter,
             "is unable to start a task, because task {} of service {service} writes to {}, and the project has not declared both services together. \
@@ -107,6 +119,41 @@ impl std::fmt::Display for Conflict<'_> {
             describe(data),
         )
     }
+}
+
+/// Returns whether a release keeps a service stopped: from its stop for a job until its own step, or until the release fails.
+fn yields_to_job(state: &ClusterState, service: &Service, project: &str) -> bool {
+    let releases = state.releases_of(&service.id.cluster, project);
+    let Some((newest, earlier)) = releases
+        .split_last()
+        .filter(|(newest, _)| newest.status == Status::Running)
+    else {
+        return false;
+    };
+    let name = service.id.service.as_str();
+    let has_stopped = state
+        .live_tasks_of(&service.id)
+        .all(|task| task.desired_status == DesiredStatus::Stopped);
+    let is_due = |release: &Release| {
+        let mut steps = release
+            .steps
+            .iter()
+            .enumerate()
+            .filter(|(_, step)| step.kind == Kind::Job);
+        steps.any(|(index, job)| {
+            (job.outcome.is_some() || index == release.next && has_stopped)
+                && release.yielding_to(job).any(|other| other == name)
+        })
+    };
+
+    // The job of a superseded release continues, and the next release takes over the service's step.
+    let is_inherited = newest.job.as_ref().is_some_and(|job| job.step.is_none())
+        || newest.pending_services().any(|step| step.name == name);
+    is_due(newest)
+        || is_inherited
+            && earlier
+                .last()
+                .is_some_and(|last| last.status == Status::Superseded && is_due(last))
 }
 
 fn describe(data: &str) -> String {
@@ -135,6 +182,10 @@ pub(crate) fn conflict<'a>(
     if written.is_empty() {
         return None;
     }
+    if yields_to_job(state, service, owner) {
+        return Some(Conflict::Job);
+    }
+
     let mut sharers = Vec::new();
     for task in state
         .live_tasks_on(host)
@@ -153,18 +204,19 @@ pub(crate) fn conflict<'a>(
                 .written_data()
                 .into_iter()
                 .filter(|data| written.contains(*data));
-            sharers.extend(common.map(|data| Conflict {
-                task,
-                service,
-                data,
-            }));
+            sharers.extend(common.map(|data| (task, service, data)));
         }
     }
     sharers.first()?;
     let project = record(state, &service.id.cluster, owner)?;
     sharers
         .into_iter()
-        .find(|other| are_exclusive(&groups(&project), other.data, [own, other.service]))
+        .find(|&(_, other, data)| are_exclusive(&groups(&project), data, [own, other]))
+        .map(|(task, service, data)| Conflict::Service {
+            task,
+            service,
+            data,
+        })
 }
 
 /// Explains why a service of the newest file could never start: a service that the file no longer has would keep running.

@@ -20,7 +20,7 @@ pub struct Step {
     pub before: Option<String>,
     /// For a service, the revision in `before`.
     pub previous_revision: Option<TaskDefinitionId>,
-    /// The services whose deployments must complete first.
+    /// The services whose deployments must complete first, and the jobs during which this step's service must have no task.
     pub waits_for: BTreeSet<String>,
     /// Final steps wait for all deployments, and are then applied together.
     pub is_final: bool,

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use roadstead_core::ClusterState;
 use roadstead_core::id::TaskId;
 use roadstead_core::release::{self, Next, rollback, variables};
 use roadstead_core::state::document::project::{self, Project};
@@ -11,6 +10,8 @@ use roadstead_core::state::release::{
     Cause, Failure, Kind, Progress, ProjectId, Release, Step, Verb,
 };
 use roadstead_core::state::service::ServiceStatus;
+use roadstead_core::state::task::StopCode;
+use roadstead_core::{ClusterState, Command};
 use roadstead_project::arn::last_part;
 use roadstead_project::{Action, plan};
 use roadstead_proto::ecs::ecs_rpc;
@@ -107,7 +108,9 @@ impl Runner<'_> {
                 Next::Apply(steps) => {
                     release::after_failure(&state, self.release, steps.len(), failure)
                 }
-                Next::CompleteJob(_) => release::after_failure(&state, self.release, 0, failure),
+                Next::CompleteJob(_) | Next::StopForJob(_) => {
+                    release::after_failure(&state, self.release, 0, failure)
+                }
                 Next::RollBack(cause) => Next::Record(Progress::End(vec![cause, failure])),
                 Next::Record(_) | Next::Wait(_) => return Err(Status::unavailable(failure.reason)),
             };
@@ -118,6 +121,19 @@ impl Runner<'_> {
         let failed = |status| self.error(Kind::Project, &self.release.id.project, status);
         let progress = match next {
             Next::Wait(_) => return Ok(()),
+            Next::StopForJob(tasks) => {
+                let stop = Command::StopTasks {
+                    tasks: tasks.clone(),
+                    code: StopCode::ServiceSchedulerInitiated,
+                    reason: format!(
+                        "Stopped for a job of {}, which writes to its data",
+                        self.release.id
+                    ),
+                    at: clock::now(),
+                };
+                self.check_author(client).map_err(failed)?;
+                return self.commit(client, stop).await.map_err(failed);
+            }
             Next::Record(progress) => progress.clone(),
             Next::Apply(steps) => self.apply(client, steps.clone()).await?,
             Next::RollBack(failure) => self
@@ -134,17 +150,17 @@ impl Runner<'_> {
                 Progress::JobEnded
             }
         };
-        let commit = async {
-            client
-                .api
-                .command(self.release.advance(progress, clock::now()))
-                .await?;
-            self.api.commit(&client.api).await
-        };
-        match commit.await {
-            Ok(true) => Ok(()),
-            Ok(false) => Err(failed(Status::aborted("another write came first"))),
-            Err(refusal) => Err(failed(refusal.into())),
+        let advance = self.release.advance(progress, clock::now());
+        self.commit(client, advance).await.map_err(failed)
+    }
+
+    /// Ends the client's transaction with this command.
+    async fn commit(&self, client: &Client, command: Command) -> Result<(), Status> {
+        client.api.command(command).await?;
+        if self.api.commit(&client.api).await? {
+            Ok(())
+        } else {
+            Err(Status::aborted("another write came first"))
         }
     }
 
