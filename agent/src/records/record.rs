@@ -75,6 +75,8 @@ struct Definition {
     assigned_address: Option<Ipv4Addr>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     gpus: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_new_revision: bool,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde wants a reference")]
@@ -205,6 +207,7 @@ impl From<task::Definition> for Definition {
             ipc_mode,
             assigned_address,
             gpus,
+            is_new_revision,
         } = definition;
         Self {
             id,
@@ -223,6 +226,7 @@ impl From<task::Definition> for Definition {
             ipc_mode,
             assigned_address,
             gpus,
+            is_new_revision,
         }
     }
 }
@@ -246,6 +250,7 @@ impl From<Definition> for task::Definition {
             ipc_mode,
             assigned_address,
             gpus,
+            is_new_revision,
         } = definition;
         Self {
             id,
@@ -264,6 +269,7 @@ impl From<Definition> for task::Definition {
             ipc_mode,
             assigned_address,
             gpus,
+            is_new_revision,
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Unpacks the files that `ctl up` uploaded from a project's folder.
 //!
-//! A host path can hold a container's data, so a file there is replaced only if it still has the content that the agent wrote. If one
-//! of the files has changed on the host, none is replaced: a mix of two versions could corrupt a database.
+//! A host path can hold a container's data, so a file there is replaced only if the project has changed it and the host has not. If both
+//! have changed a file, none is replaced: a mix of two versions could corrupt a database.
 
 mod destination;
 
@@ -39,6 +39,10 @@ struct Entry {
     content: Option<Vec<u8>>,
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("both the project and the host have changed {}; remove the file from the project's folder, or make both copies equal", .0.display())]
+struct Conflict(PathBuf);
+
 pub(crate) async fn unpack_all(secrets: &Secrets, launch: &Launch) -> io::Result<()> {
     protect_project_folders(launch)?;
     let Some(extensions) = &launch.container.definition.roadstead else {
@@ -56,8 +60,17 @@ pub(crate) async fn unpack_all(secrets: &Secrets, launch: &Launch) -> io::Result
             )));
         };
         let directory = secrets.directory_of(&launch.id);
+        let is_new = launch.task.is_new_revision;
         let unpacked = roadstead_client::spawn_blocking(move || {
             let result = join_parts(&directory, index).and_then(|bytes| unpack(&bytes, &path));
+            let result = result.or_else(|error| {
+                // A restart or a rollback must not fail because the container has used its files.
+                if is_new || !matches!(error.get_ref(), Some(cause) if cause.is::<Conflict>()) {
+                    return Err(error);
+                }
+                tracing::warn!(%error, "the project's files do not replace those on this host");
+                Ok(())
+            });
             result.map_err(|error| {
                 io::Error::other(format!(
                     "cannot copy the project's files to {}: {error}",
@@ -136,27 +149,42 @@ fn unpack(archive: &[u8], path: &Path) -> io::Result<()> {
                 .is_ok()
         })
     };
-    let has_changed = |file: &&PathBuf| {
-        current.get(*file) != wanted.get(*file)
-            && (is_foreign || current.get(*file) != written.get(*file) || has_journal(file))
+    let is_used = |file: &PathBuf| {
+        is_foreign
+            || has_journal(file)
+            || current
+                .get(file)
+                .is_some_and(|hash| Some(hash) != written.get(file))
     };
-    if let Some(file) = wanted.keys().chain(written.keys()).find(has_changed) {
-        tracing::warn!(file = %parent.join(file).display(), "a file has changed on this host, so the project's files do not replace it");
-        return Ok(());
+    let is_outdated = |file: &PathBuf| {
+        ![&written, &current]
+            .iter()
+            .any(|files| files.get(file) == wanted.get(file))
+    };
+    if let Some(file) = wanted
+        .keys()
+        .find(|file| is_outdated(file) && is_used(file))
+    {
+        return Err(io::Error::other(Conflict(parent.join(file))));
     }
+
     // Marks the path as the agent's, in case the copy is interrupted.
     destination.write(&manifest, &serde_json::to_vec(&written)?, None)?;
     for entry in &entries {
         match &entry.content {
             None => destination.create_directory(&entry.path, &entry.header)?,
-            Some(_) if current.get(&entry.path) == wanted.get(&entry.path) => {}
+            Some(_) if !is_outdated(&entry.path) => {}
             Some(content) => destination.write(&entry.path, content, Some(&entry.header))?,
         }
     }
-    current
-        .keys()
-        .filter(|file| !wanted.contains_key(*file))
-        .try_for_each(|file| destination.remove(file))?;
+
+    // The unchanged files of a database belong to its changed ones, so they stay together.
+    let removed = Vec::from_iter(current.keys().filter(|file| !wanted.contains_key(*file)));
+    if !removed.iter().copied().any(is_used) {
+        removed
+            .into_iter()
+            .try_for_each(|file| destination.remove(file))?;
+    }
     destination.write(&manifest, &serde_json::to_vec(&wanted)?, None)
 }
 
@@ -230,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn files_are_updated_until_the_host_changes_one() {
+    fn a_file_that_both_sides_have_changed_is_a_conflict() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("conf");
         let content = |name| fs::read_to_string(path.join(name)).ok();
@@ -242,11 +270,49 @@ mod tests {
         assert!(content("log").is_some());
 
         fs::write(path.join("c"), "rows").unwrap();
-        unpack(&archive(&[("root/a", "3"), ("root/c", "3")]), &path).unwrap();
+        let error = unpack(&archive(&[("root/a", "3"), ("root/c", "3")]), &path).unwrap_err();
+        assert!(error.to_string().contains("conf/c;"), "{error}");
         assert_eq!(
             [content("a").unwrap(), content("c").unwrap()],
             ["2", "rows"]
         );
+    }
+
+    #[test]
+    fn a_changed_file_is_deployed_beside_the_changes_of_the_application() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("conf");
+        let content = |name| fs::read_to_string(path.join(name)).ok();
+        let files = |page| {
+            archive(&[
+                ("root/page", page),
+                ("root/state", "0"),
+                ("root/setup", "0"),
+            ])
+        };
+        unpack(&files("1"), &path).unwrap();
+        fs::write(path.join("state"), "rows").unwrap();
+        fs::remove_file(path.join("setup")).unwrap();
+
+        unpack(&files("2"), &path).unwrap();
+        assert_eq!(content("page").as_deref(), Some("2"));
+        assert_eq!(content("state").as_deref(), Some("rows"));
+        assert_eq!(content("setup"), None);
+    }
+
+    #[test]
+    fn data_that_leaves_the_project_stays_whole_on_the_host() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("data");
+        unpack(
+            &archive(&[("root/version", "1"), ("root/rows", "0")]),
+            &path,
+        )
+        .unwrap();
+        fs::write(path.join("rows"), "7").unwrap();
+
+        unpack(&archive(&[("root/.gitkeep", "")]), &path).unwrap();
+        assert!(path.join("version").exists() && path.join("rows").exists());
     }
 
     #[test]
@@ -271,7 +337,7 @@ mod tests {
         let path = folder.path().join("data");
         fs::create_dir(&path).unwrap();
         fs::write(path.join("journal"), "rows").unwrap();
-        unpack(&archive(&[("root/dump", "test data")]), &path).unwrap();
+        unpack(&archive(&[("root/dump", "test data")]), &path).unwrap_err();
         assert!(!path.join("dump").exists());
     }
 
@@ -281,7 +347,7 @@ mod tests {
         let path = folder.path().join("conf");
         unpack(&archive(&[("root/a", "1")]), &path).unwrap();
         std::os::unix::fs::symlink(outside.path(), path.join("sub")).unwrap();
-        unpack(&archive(&[("root/sub/", ""), ("root/sub/a", "1")]), &path).unwrap();
+        unpack(&archive(&[("root/sub/", ""), ("root/sub/a", "1")]), &path).unwrap_err();
         assert_eq!(fs::read_dir(outside.path()).unwrap().count(), 0);
     }
 }

@@ -109,6 +109,8 @@ pub struct Definition {
     pub ipc_mode: Sharing,
     /// The ID of each GPU, with the name of the container that gets it.
     pub gpus: BTreeMap<String, String>,
+    /// Whether a release is trying this revision.
+    pub is_new_revision: bool,
 }
 
 /// The reason that the agent rejects a task.
@@ -171,6 +173,7 @@ impl Definition {
             file_systems,
             assigned_address,
             gpus,
+            is_new_revision,
             // Handled by `Secrets::take`.
             secrets: _,
             secrets_error,
@@ -208,6 +211,7 @@ impl Definition {
             memory_mib: *memory_mib,
             volumes: volumes.clone(),
             gpus: gpus.clone(),
+            is_new_revision: *is_new_revision,
             volume_generations: volume_generations.clone(),
             file_systems: file_systems.clone(),
             pid_mode: Sharing::parse(pid_mode).unwrap_or_default(),

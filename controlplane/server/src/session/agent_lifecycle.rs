@@ -2,6 +2,7 @@
 
 use roadstead_core::network::nodes;
 use roadstead_core::resources::Protocol;
+use roadstead_core::state::document::project::JOB_STARTED_BY;
 use roadstead_core::state::task::ports::{MAX_PORTS, PortReport, Ports};
 use roadstead_core::state::task::{DesiredStatus, LastStatus, Task, UncleanStop};
 use roadstead_core::{ClusterState, fitness, stopping};
@@ -20,6 +21,19 @@ pub(super) fn request_id<'a>(state: &'a ClusterState, task: &'a Task) -> Option<
             .request_id_of(owner.deployment),
         None => task.settings.request_id.as_deref(),
     }
+}
+
+/// A restart or a rollback is not new: it must start whatever has happened to its files.
+pub(super) fn is_new_revision(state: &ClusterState, task: &Task) -> bool {
+    let is_new = match task.service_id().and_then(|id| state.services.get(&id)) {
+        Some(service) => {
+            task.task_definition == service.spec.task_definition
+                && !service.primary().rolls_back
+                && !service.completed.contains(&task.task_definition)
+        }
+        None => task.started_by.as_deref() == Some(JOB_STARTED_BY),
+    };
+    is_new && task.last_status == LastStatus::Pending
 }
 
 pub(super) fn expected_ports(state: &ClusterState, task: &Task) -> Option<agent::ExpectedPorts> {
