@@ -1,5 +1,6 @@
 //! Commands that start, update and stop tasks.
 
+mod host_names;
 mod protection;
 mod provisioning;
 mod relocate;

@@ -32,6 +32,7 @@ use self::comparison::Comparison;
 use super::task::Task;
 use super::task::ports::Ports;
 use super::task_definition::TaskDefinition;
+use super::volume::host_names::HostName;
 use crate::id::{ContainerInstanceId, DeploymentId, ServiceId, TargetGroupName, TaskDefinitionId};
 use crate::state::ClusterState;
 use crate::state::placement::Strategy;
@@ -340,6 +341,9 @@ pub struct Service {
     /// The ports that the ready tasks of its recent revisions listened on.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub served_ports: BTreeMap<TaskDefinitionId, Ports>,
+    /// The names under which its containers have stored data in host paths.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub host_names: Vec<HostName>,
 }
 
 impl Service {

@@ -3,6 +3,7 @@
 
 pub(crate) mod change;
 pub(crate) mod dispute;
+pub mod host_names;
 pub(crate) mod job;
 pub(crate) mod outcome;
 pub mod policy;

@@ -185,6 +185,9 @@ fn desired_task(
                 container.hostname.as_deref(),
             );
         }
+        if let Some(name) = state.lasting_host_name(task, own) {
+            container.hostname = Some(name.to_owned());
+        }
         let changes = task
             .overrides
             .iter()
@@ -241,6 +244,7 @@ fn desired_task(
             .to_owned(),
         expected_ports: agent_lifecycle::expected_ports(state, task),
         drain: agent_lifecycle::drain(state, task),
+        is_new_revision: agent_lifecycle::is_new_revision(state, task),
         // `agent_secrets` adds them.
         secrets: Vec::new(),
         secrets_error: String::new(),

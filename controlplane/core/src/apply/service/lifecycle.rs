@@ -104,6 +104,10 @@ impl ClusterState {
             dormancy: crate::state::service::Dormancy::default(),
             pinned_to,
             served_ports: BTreeMap::new(),
+            host_names: self
+                .services
+                .get(&id)
+                .map_or_else(Vec::new, |old| old.host_names.clone()),
         };
         self.services.insert(id.clone(), Arc::new(service));
         self.update_pin(&id);

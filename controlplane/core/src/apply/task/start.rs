@@ -61,6 +61,9 @@ impl ClusterState {
                 task.created_at = waiting.created_at;
                 task.settings.placed_at = Some(at);
             }
+            if self.settings.has_safe_defaults {
+                self.assign_host_names(&task, true);
+            }
             self.task_index.add(&task);
             self.tasks.insert(task.id.clone(), Arc::new(task));
         }
@@ -176,6 +179,8 @@ impl ClusterState {
         if let Some(service) = new.service_id().and_then(|id| self.services.get(&id))
             && let Some(conflict) =
                 writers::conflict(self, service, definition, &new.container_instance)
+            // A server of 0.5.0 would accept the task.
+            && (self.settings.has_safe_defaults || !matches!(conflict, writers::Conflict::Job))
         {
             return Err(Rejection::stale(format!(
                 "service {} {conflict}",

@@ -131,6 +131,15 @@ impl NewTaskDefinition {
         Some(declared.to_owned())
     }
 
+    /// Returns a declared volume's host path, or else its name.
+    pub(crate) fn source_of<'a>(&'a self, declared: &'a str) -> &'a str {
+        let volume = self.volumes.iter().find(|volume| volume.name == declared);
+        if let Some(VolumeSource::HostPath(path)) = volume.map(|volume| &volume.source) {
+            return path;
+        }
+        declared
+    }
+
     /// Returns the shared volumes except EFS file systems, which are meant for concurrent writers.
     fn single_writer_volumes(&self) -> impl Iterator<Item = &str> {
         self.volumes

@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::VolumeFiles;
+use super::host_names::HostName;
 use crate::id::{ContainerInstanceId, Family};
 use crate::{Rejection, Timestamp};
 
@@ -54,6 +55,9 @@ pub struct Protection {
     /// Unacknowledged data loss from automatic failovers, oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub losses: Vec<Loss>,
+    /// The names under which its writers have stored their data.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub host_names: Vec<HostName>,
 }
 
 /// An interval whose writes were lost in an automatic failover.
