@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::ClusterState;
 use crate::fitness::first_start;
 use crate::id::{ServiceId, VolumeId};
+use crate::state::document::project;
 use crate::state::service::{Service, ServiceStatus};
+use crate::{ClusterState, advice};
 
 /// Returns why the replicas of a service could not elect a primary after the release.
 ///
@@ -55,6 +56,86 @@ pub fn lost_majority(
              shrink on purpose, {remedy} first, and reconfigure the remaining replicas."
         )
     })
+}
+
+/// Returns why a service would find an empty directory at the path of its data, as after a volume was renamed.
+#[must_use]
+pub fn emptied_volume(
+    before: &ClusterState,
+    after: &ClusterState,
+    id: &ServiceId,
+) -> Option<String> {
+    let service = active(after, id)?;
+    let new = mounts(after, service);
+    let volume = |name: &str| VolumeId {
+        cluster: id.cluster.clone(),
+        name: name.to_owned(),
+    };
+    let exists = |name: &str| before.volumes.contains_key(&volume(name));
+    // The service itself or a job of the release can copy the files.
+    let is_mounted = |name: &str| {
+        new.iter().any(|mount| mount.source == name)
+            || after
+                .tasks_with_volume(&volume(name))
+                .any(|task| !before.tasks.contains_key(task))
+    };
+
+    // A renamed service has no past of its own, so it is compared with the deleted services that ran the same program.
+    let current = active(before, id);
+    let deleted = project::services(before, &id.cluster, project::owner(service)?).filter(|old| {
+        current.is_none() && old.status == ServiceStatus::Active && active(after, &old.id).is_none()
+    });
+    let old = current
+        .map(|current| mounts(before, current))
+        .into_iter()
+        .chain(deleted.map(|old| mounts(before, old)));
+
+    old.flatten().filter(|old| old.is_written && exists(&old.source) && !is_mounted(&old.source)).find_map(|old| {
+        let replacement = new.iter().find(|new| new.path == old.path && (current.is_some() || new.program == old.program))?;
+        let (path, from, to) = (old.path, &old.source, &replacement.source);
+        let remedy = if to.starts_with('/') {
+            format!("mount a volume with `name: {from}` there")
+        } else {
+            format!("mount a volume with `name: {from}` there, or stop the service and run {}", advice::copy_volume(from, to))
+        };
+        (!exists(to)).then(|| format!(
+            "Its files at {path} are in volume {from}, and it would start without them in {to}. To keep them, {remedy}. To start \
+             without them, mount that volume at another path for one release, or stop the service and run `ctl volume delete {from}`."
+        ))
+    })
+}
+
+struct Mount<'a> {
+    path: &'a str,
+    /// A host path, or the volume of the first replica.
+    source: String,
+    is_written: bool,
+    /// The container's image without its version.
+    program: &'a str,
+}
+
+fn mounts<'a>(state: &'a ClusterState, service: &Service) -> Vec<Mount<'a>> {
+    let Some(definition) = state.task_definitions.get(&service.spec.task_definition) else {
+        return Vec::new();
+    };
+    let content = &definition.content;
+    let mounts = content.containers.iter().flat_map(|container| {
+        container
+            .advanced
+            .mount_points
+            .iter()
+            .filter_map(move |point| {
+                let image = container.image.rsplit('/').next()?;
+                Some(Mount {
+                    path: &point.container_path,
+                    source: content
+                        .volume_name(content.source_of(&point.source_volume), Some(0))?,
+                    is_written: point.read_only != Some(true),
+                    program: image.split([':', '@']).next()?,
+                })
+            })
+    });
+    mounts.collect()
 }
 
 /// Returns a warning if the release stops a task that may be initializing its data.

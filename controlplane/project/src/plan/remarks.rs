@@ -93,7 +93,7 @@ fn leftovers(project: &Spec, current: &Current, changes: &[Change]) -> Vec<Strin
         .collect()
 }
 
-/// A file can lose a volume without mentioning it: an image's volume is named after its service, and needs a single replica.
+/// Names the volumes that the file stops using. A release that puts an empty volume in the place of one is rejected instead.
 fn abandoned_volumes(project: &Spec, current: &Current, changes: &[Change]) -> Vec<String> {
     let mounted = BTreeSet::from_iter(project.task_definitions.iter().flat_map(shared_volumes));
     // The volumes of a revision that is not in the file, as in a rollback, are unknown.

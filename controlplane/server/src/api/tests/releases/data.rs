@@ -1,8 +1,188 @@
 //! A rollback gives no service data that it cannot read, or that is out of date.
 
+use roadstead_core::ClusterState;
 use serde_json::json;
 
 use super::fixture::{File, Fixture};
+
+/// A database that waits for a job which mounts its volume.
+fn with_upgrade_job(database: &str, job: &str) -> File {
+    let file = File::new(database).volume().job(job).after("db", "migrate");
+    let definition = file.0["spec"]["taskDefinitions"][0].clone();
+    file.set(
+        "/spec/taskDefinitions/1/volumes",
+        definition["volumes"].clone(),
+    )
+    .set(
+        "/spec/taskDefinitions/1/containerDefinitions/0/mountPoints",
+        definition["containerDefinitions"][0]["mountPoints"].clone(),
+    )
+}
+
+/// Gives the first service the volume `new` at `/data`.
+fn with_new_volume(services: &str) -> File {
+    File::new(services)
+        .volume()
+        .set("/spec/taskDefinitions/0/volumes/0/name", json!("new"))
+        .set(
+            "/spec/taskDefinitions/0/containerDefinitions/0/mountPoints/0/sourceVolume",
+            json!("new"),
+        )
+}
+
+/// The same, with the volume `data` at `/old`.
+fn with_both_volumes(services: &str) -> File {
+    let volume = |name| json!({"name": name, "dockerVolumeConfiguration": {"scope": "shared", "autoprovision": true}});
+    let points = json!([{"sourceVolume": "new", "containerPath": "/data"}, {"sourceVolume": "data", "containerPath": "/old", "readOnly": true}]);
+    File::new(services)
+        .set(
+            "/spec/taskDefinitions/0/volumes",
+            json!([volume("new"), volume("data")]),
+        )
+        .set(
+            "/spec/taskDefinitions/0/containerDefinitions/0/mountPoints",
+            points,
+        )
+}
+
+/// Returns the revision and the host name of each live task of a service.
+fn live_tasks(state: &ClusterState) -> Vec<(String, Option<String>)> {
+    let tasks = state
+        .tasks
+        .values()
+        .filter(|task| task.service.is_some() && !task.stopped());
+    let described = tasks.map(|task| {
+        let container = &state.task_definitions[&task.task_definition]
+            .content
+            .containers[0];
+        (
+            task.task_definition.to_string(),
+            state.lasting_host_name(task, container).map(str::to_owned),
+        )
+    });
+    described.collect()
+}
+
+#[tokio::test]
+async fn a_database_stops_before_a_job_writes_to_its_volume() {
+    let fixture = Fixture::with(with_upgrade_job("db=sql:15", "convert:15")).await;
+    let plan = fixture
+        .submit(with_upgrade_job("db=sql:16", "convert:slow"))
+        .await
+        .unwrap();
+    fixture.until_a_slow_task_runs().await;
+    assert_eq!(live_tasks(&fixture.server.api.newest()), []);
+
+    fixture.holds_slow_tasks.set(false);
+    fixture.finish(&plan, "SUCCEEDED").await;
+    assert_eq!(
+        (fixture.services().as_str(), fixture.tasks_of("db")),
+        ("db=sql:16", 2)
+    );
+}
+
+#[tokio::test]
+async fn a_database_returns_if_the_job_that_it_stopped_for_fails() {
+    let fixture = Fixture::with(with_upgrade_job("db=sql:15", "convert:15")).await;
+    fixture
+        .release(
+            with_upgrade_job("db=sql:16", "convert:crash"),
+            "ROLLED_BACK",
+        )
+        .await;
+    fixture
+        .until(|state| {
+            live_tasks(state)
+                .iter()
+                .any(|(revision, _)| revision == "db:1")
+        })
+        .await;
+    assert_eq!(fixture.tasks_of("db"), 2);
+}
+
+#[tokio::test]
+async fn a_database_whose_newer_image_crashes_is_not_rolled_back() {
+    let fixture = Fixture::start().await;
+    fixture
+        .until(|state| state.settings.has_safe_defaults)
+        .await;
+    fixture
+        .release(File::new("db=sql:15").volume(), "SUCCEEDED")
+        .await;
+
+    let release = fixture
+        .release(File::new("db=sql:crash").volume(), "ROLLED_BACK")
+        .await;
+    assert!(
+        release.current[0]
+            .exemption()
+            .contains("converted its data")
+    );
+    assert_eq!(fixture.services(), "db=sql:crash");
+    assert_eq!(live_tasks(&fixture.server.api.newest()), []);
+
+    fixture
+        .release(File::new("db=sql:15").volume(), "SUCCEEDED")
+        .await;
+}
+
+#[tokio::test]
+async fn a_service_with_a_volume_keeps_its_host_name_through_releases_and_a_rename() {
+    let fixture = Fixture::start().await;
+    fixture
+        .until(|state| state.settings.has_safe_defaults)
+        .await;
+    let mut names = Vec::new();
+    for services in ["db=sql:15", "db=sql:16", "store=sql:16"] {
+        fixture
+            .release(File::new(services).volume(), "SUCCEEDED")
+            .await;
+        names.extend(
+            live_tasks(&fixture.server.api.newest())
+                .into_iter()
+                .map(|(_, name)| name.unwrap()),
+        );
+    }
+    assert_eq!(names, [names[0].as_str(); 3]);
+}
+
+#[tokio::test]
+async fn replicas_that_share_a_volume_have_different_host_names() {
+    let fixture = Fixture::start().await;
+    fixture
+        .until(|state| state.settings.has_safe_defaults)
+        .await;
+    let file = File::new("web=app:1")
+        .volume()
+        .set("/spec/services/0/desiredCount", json!(2));
+    fixture.release(file, "SUCCEEDED").await;
+
+    let tasks = live_tasks(&fixture.server.api.newest());
+    assert_ne!(tasks[0].1, tasks[1].1);
+}
+
+#[tokio::test]
+async fn an_existing_task_keeps_the_host_name_that_its_agent_gave_it() {
+    let fixture = Fixture::with(File::new("db=sql:15").volume()).await;
+    let mut state = ClusterState::clone(&fixture.server.api.newest());
+    state.adopt_host_names();
+
+    let task = state.tasks.keys().next().unwrap().as_str();
+    assert_eq!(live_tasks(&state)[0].1, Some(format!("{}-0", &task[..12])));
+}
+
+#[tokio::test]
+async fn an_empty_volume_does_not_take_the_place_of_one_with_data() {
+    let fixture = Fixture::with(File::new("db=sql:15").volume()).await;
+    for services in ["db=sql:15", "store=sql:16"] {
+        let error = fixture.submit(with_new_volume(services)).await.unwrap_err();
+        assert!(error.message().contains("`name: data`"), "{error}");
+    }
+
+    for file in [with_both_volumes("db=sql:15"), with_new_volume("db=sql:15")] {
+        fixture.release(file, "SUCCEEDED").await;
+    }
+}
 
 #[tokio::test]
 async fn a_database_does_not_return_to_an_older_image_even_under_another_name() {
@@ -90,13 +270,7 @@ async fn a_database_keeps_the_image_that_its_tag_has_moved_to() {
 #[tokio::test]
 async fn a_service_that_has_moved_its_data_keeps_the_new_volume() {
     let fixture = Fixture::with(File::new("db=sql:15 web=app:1").volume()).await;
-    let moved = File::new("db=sql:16 web=app:2")
-        .volume()
-        .set("/spec/taskDefinitions/0/volumes/0/name", json!("new"))
-        .set(
-            "/spec/taskDefinitions/0/containerDefinitions/0/mountPoints/0/sourceVolume",
-            json!("new"),
-        );
+    let moved = with_both_volumes("db=sql:16 web=app:2");
     fixture.release(moved, "SUCCEEDED").await;
     let plan = fixture.submit(File::rollback(None)).await.unwrap();
     assert!(
