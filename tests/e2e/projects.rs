@@ -45,6 +45,18 @@ async fn environments_keep_their_own_variables_and_sources() -> anyhow::Result<(
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
+async fn no_project_environment_preview_or_cluster_reaches_another() -> anyhow::Result<()> {
+    run("boundaries", 1, &[]).await
+}
+
+#[tokio::test]
+#[ignore = "needs root: `make test-extended`"]
+async fn a_doubtful_release_in_a_script_changes_nothing() -> anyhow::Result<()> {
+    run("mistakes", 1, &[]).await
+}
+
+#[tokio::test]
+#[ignore = "needs root: `make test-extended`"]
 async fn the_routes_and_restrictions_of_a_file_take_effect() -> anyhow::Result<()> {
     run("routing", 1, &[]).await
 }

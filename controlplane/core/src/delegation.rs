@@ -76,6 +76,7 @@ pub fn owns(state: &ClusterState, cluster: &ClusterName, arn: &str) -> bool {
 #[must_use]
 pub fn sealed_value_owner(state: &ClusterState, arn: &str) -> Option<ClusterName> {
     let name = arn.strip_prefix(&state.arns().of("secretsmanager", "secret:"))?;
+    let (name, _suffix) = name.rsplit_once('-')?;
     let (slug, _) = name
         .split_once("/files/")
         .filter(|(_, hash)| project::is_sealed_value(hash))?;

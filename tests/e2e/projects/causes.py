@@ -30,4 +30,4 @@ for service, cause in [("other", ":8080"), ("probe", "curl")]:
     summary = ctl(f"why {service}").splitlines()[0]
     print(summary)
     contains(summary, cause)
-ctl("down")
+ctl("down --yes")

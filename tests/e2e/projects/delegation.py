@@ -97,7 +97,7 @@ def another_project_needs_a_handover():
     edit("Dockerfile", "v2", "v3")
     edit("compose.yaml", "8081", "8082")
     alice("up")
-    contains(alice("down"), "deleted    load balancer payroll", "a global operator can delete it")
+    contains(alice("down --yes"), "deleted    load balancer payroll", "a global operator can delete it")
 
 
 base_image()

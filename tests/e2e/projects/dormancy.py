@@ -60,8 +60,8 @@ waited = time.time() - began
 print(f"the request took {waited:.3f} s, and the container's start {task['startedAt'] - task['pullStoppedAt']:.3f} s")
 logs = ctl("logs")
 assert [logs.count(f" {line}\n") for line in ("set up", "attempt", "broke")] == [1, 2, 1], logs
-ctl("down")
+ctl("down --yes")
 
 project("plain", {"Dockerfile": "FROM localhost/base\nENV P=8080\nEXPOSE $P\n", ".env": "VERSION=plain\n"})
 assert run(f"curl -sS {query('up')['urls'][0]}").startswith("plain")
-ctl("down")
+ctl("down --yes")

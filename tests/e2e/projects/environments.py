@@ -54,7 +54,7 @@ def sources():
     output = ctl("up")
     assert "no changes" in output and "warning" not in output, output
 
-    step("another env file or repository asks on a terminal, and warns in a script")
+    step("another env file or repository asks on a terminal, and fails in a script")
     project("bob/shop", {".env.test": "STAGE=test\n", ".env.other": "STAGE=test\nCOMPOSE_PROJECT_NAME=shop-test\n"})
     contains(on_terminal("up --env-file .env.test", "n", 1), ".env.test would change STAGE", "Deploy anyway?")
     contains(ctl("up --env-file .env.other --yes", code=1), "COMPOSE_PROJECT_NAME is shop-test")
@@ -62,6 +62,7 @@ def sources():
     run("git init --quiet")
     commit("Another shop")
     contains(ctl("up --dry-run"), "warning: this is another repository")
+    contains(ctl("up", code=1), "another repository", "--force")
     assert version() == "live-blue"
 
 

@@ -65,4 +65,4 @@ for versions in (by_name, by_address, stop_first):
     assert set(versions) == {"v1", "v2"}, versions
 contains(output, "1 task was killed at the stop timeout; raise `stop_grace_period`", "a pre-stop command failed")
 eventually(lambda: "v1 is leaving" in ctl("logs api"))
-ctl("down")
+ctl("down --yes")

@@ -114,7 +114,7 @@ def preview():
 
 def removal():
     contains(ctl("up --no-host"), "delete listener shop:80, listener shop:443")
-    contains(ctl("down"), "kept       volume shop_data", "deleted    scalable target shop-web")
+    contains(ctl("down --yes"), "kept       volume shop_data", "deleted    scalable target shop-web")
     assert kinds_with("shop") == ["secret", "volume"]
     contains(ctl("audit --action DeleteProject"), "service/default/shop-web", "schedule/default/shop-report")
     contains(ctl("down --volumes", code=1), "--yes")

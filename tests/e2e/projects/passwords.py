@@ -58,7 +58,7 @@ step("a new project gets a new password, which the recovery does not replace")
 recover = delete()
 alice("up")
 assert "in-use" not in passwords()
-alice("down")
+alice("down --yes")
 contains(ctl(recover), "ctl secret rollback shop/env/PASSWORD")
 assert ctl("secret get shop/env/PASSWORD").strip() != "in-use"
 ctl("secret rollback shop/env/PASSWORD")

@@ -53,4 +53,4 @@ assert workloads()["shop-web"]["status"] != "running"
 wait_for_agreement("worker", "ctl rollback --project shop")
 eventually(lambda: "succeeded, then crashed" in ctl("ps --releases"))
 assert workloads()["shop-worker"]["status"] != "running"
-ctl("down")
+ctl("down --yes")

@@ -78,11 +78,11 @@ with outside_bucket() as s3, diagnosis():
     assert owner() == original
     contains(drill("rehearsal", code=1), NOT_OWNER)
     wait_for_problem(NOT_OWNER)
-    ctl("down -p rehearsal")
+    ctl("down -p rehearsal --yes")
 
     step("another project is a copy even while production is down")
     shell("rm /data/postgresql/identity.json", "shop-postgres")
-    ctl("down")
+    ctl("down --yes")
     before = files()
     restore("test")
     check_copy("test")
@@ -94,7 +94,7 @@ with outside_bucket() as s3, diagnosis():
     before = files()
     write("test", "copy")
     assert files() == before
-    ctl("down -p test")
+    ctl("down -p test --yes")
     restore("shop")
     write("shop", "second")
     assert owner()["name"] == "default/shop-postgres"
@@ -103,7 +103,7 @@ with outside_bucket() as s3, diagnosis():
     step("a volume with a database is not reported as restored")
     wait_for_problem("Nothing was restored")
     assert "restore is complete" not in problems()
-    ctl("down")
+    ctl("down --yes")
 
     step("staging reads production's archive, and has its own")
     before = files()
@@ -114,7 +114,7 @@ with outside_bucket() as s3, diagnosis():
     wait_for_backup("staging-postgres")
     contains(drill("staging"), "the drill passed")
     assert files() == before
-    ctl("down -p staging")
+    ctl("down -p staging --yes")
 
     step("after a disaster, the restored database has production's rows and its archive")
     original = owner()
@@ -124,7 +124,7 @@ with outside_bucket() as s3, diagnosis():
     write("shop", "third")
     contains(drill("shop"), "the drill passed")
     wait_for_problem("The restore is complete")
-    ctl("down")
+    ctl("down --yes")
 
     step("the former owner returns, and writes nothing")
     before = files()

@@ -133,7 +133,7 @@ fn only_the_application_gets_connection_settings() {
     );
     assert_eq!(
         networks,
-        [("shop_default", "open"), ("shop_postgres", "internal")]
+        [("shop_default", "isolated"), ("shop_postgres", "internal")]
     );
 }
 

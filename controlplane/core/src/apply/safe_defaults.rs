@@ -17,6 +17,7 @@ impl ClusterState {
         self.protect_volumes();
         self.allow_snapshot_commands();
         self.withdraw_critical_labels();
+        self.adopt_host_names();
         self.note_routes_changed();
         vec![Event::SettingChanged]
     }

@@ -113,7 +113,7 @@ pub(super) fn convert(
             return archive::upload(scope, &archive, files, workload, project);
         }
         Some(Ok(Some(archive))) => {
-            mount.fields.remark("", "copied to the host, and updated there unless the files have changed on the host; add `:ro` if it is configuration");
+            mount.fields.remark("", "copied to the host, where the application's changes are kept; add `:ro` if it is configuration");
             files.host_path = Some(host_path.clone());
             archive::upload(scope, &archive, files, workload, project);
         }

@@ -1,7 +1,7 @@
 //! KMS keys, and the secrets and parameter versions that they encrypt.
 
+use roadstead_core::Timestamp;
 use roadstead_core::state::document::kms::{KmsKey, due_deletions};
-use roadstead_core::{Timestamp, no_effect};
 use serde_json::json;
 
 use super::permission_limits::{policy, role, task_with_secret};

@@ -2,8 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use roadstead_core::Command;
 use roadstead_core::state::load_balancer::{ListenerAttribute, TlsPolicy};
-use roadstead_core::{Command, no_effect};
 use roadstead_proto::elb::{ModifyListenerRequest, elb_rpc};
 use serde_json::{Value, json};
 

@@ -128,6 +128,13 @@ fn a_secret_variable_of_the_project_is_a_secret_in_its_preview() {
         "services: {api: {image: a, environment: {AUTH: 'Bearer $TOKEN'}}}",
     );
     let file = format!("{}include: [api/compose.yaml]", web("env_file: .env"));
+    let error = machine.convert(&file).unwrap_err();
+    assert!(error.contains("no value of its own for TOKEN"), "{error}");
+
+    machine.write(
+        "shop/.env",
+        "PASSWORD=hunter2\nURL=db://${PASSWORD}@db\nTOKEN=",
+    );
     let sent = machine.sent(&file);
     assert!(!sent.contains("hunter"), "{sent}");
     let secrets = machine.convert(&file).unwrap().new_secrets;

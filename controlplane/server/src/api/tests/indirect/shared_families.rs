@@ -1,7 +1,7 @@
 //! An operator of one cluster adds a revision to a family that another cluster uses.
 
 use roadstead_core::id::Family;
-use roadstead_proto::console::{projects_rpc, settings_rpc};
+use roadstead_proto::console::projects_rpc;
 use roadstead_proto::ecs::ecs_rpc;
 use serde_json::{Value, json};
 

@@ -33,8 +33,12 @@ async fn a_service_keeps_its_own_target_groups_and_gets_no_others_that_are_in_us
     }
     let mut as_alternate = behind("spare");
     as_alternate[0]["advancedConfiguration"] = json!({"alternateTargetGroupArn": "prod"});
+    let mut registers = own.clone();
+    let spare = json!({"Effect": "Allow", "Action": "elasticloadbalancing:RegisterTargets", "Resource": "arn:aws:elasticloadbalancing:*:*:targetgroup/spare/*"});
+    registers.as_array_mut().unwrap().push(spare);
+    let bob = fixture.user_with("bob", &registers).await;
     fixture
-        .assert_fails(&alice, &update(&as_alternate), "target group prod")
+        .assert_fails(&bob, &update(&as_alternate), "target group prod")
         .await;
 
     // The idle half of a blue/green pair is in use too, and so is the group of a service that was just deleted.

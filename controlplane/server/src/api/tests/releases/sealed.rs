@@ -5,8 +5,8 @@ use roadstead_core::state::document::project::unused_uploads;
 use roadstead_core::state::encoding;
 use roadstead_core::state::principal::Principal;
 use roadstead_proto::console::{
-    DeleteProjectRequest, GetProjectRequest, ListVariablesResponse, PutOperatorRequest,
-    operators_rpc, projects_rpc,
+    DeleteProjectRequest, FieldDifference, GetProjectRequest, ListVariablesResponse,
+    PutOperatorRequest, operators_rpc, projects_rpc,
 };
 use roadstead_wire::protocol::Protocol;
 use serde_json::{Value, json};
@@ -30,7 +30,7 @@ fn configuration(password: &str, file_variables: &[&str]) -> Value {
     let configuration = json!({
         "inputs": {"PASSWORD": {"template": password, "origin": "EnvFile"}, "TAG": {"template": "only-an-input", "origin": "Shell"}},
         "env_files": {"": [["PASSWORD", password]]},
-        "containers": {"web/app": {"templates": {"PASSWORD": "${PASSWORD}"}}},
+        "containers": {"web/app": {"receives": "Unmentioned", "templates": {"PASSWORD": "${PASSWORD}"}}},
         "file_variables": file_variables,
         "source": {"env_files": [".env"], "checkout": "laptop"},
     });
@@ -121,7 +121,7 @@ async fn a_changed_value_is_a_release_that_a_rollback_undoes() {
 
     let release = fixture.release(shop("second-password"), "SUCCEEDED").await;
     let differences = release.steps.iter().flat_map(|step| &step.differences);
-    let paths = Vec::from_iter(differences.map(|difference| difference.path()));
+    let paths = Vec::from_iter(differences.map(FieldDifference::path));
     assert!(
         paths.contains(&"containerDefinitions.app.environment.PASSWORD"),
         "{paths:?}"

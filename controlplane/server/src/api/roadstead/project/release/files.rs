@@ -58,6 +58,7 @@ pub(super) async fn configure(
             Some(stored) => sealed::open(&client.api, &id.name, stored).await?,
             None => Configuration::default(),
         };
+        spec.record.salt = spec.record.salt.take().or(record.salt.clone());
         let mut new = merge(text, stored.map(|_| &old))?;
         revive_secrets(spec, &mut new);
 

@@ -270,7 +270,9 @@ impl Submission {
                 cluster: self.cluster.clone(),
                 service: ServiceName::new(name),
             };
-            if let Some(reason) = databases::lost_majority(&before, &after, &id) {
+            let harm = databases::lost_majority(&before, &after, &id)
+                .or_else(|| databases::emptied_volume(&before, &after, &id));
+            if let Some(reason) = harm {
                 return Err(Rejected::new(Kind::Service, name, invalid(reason)));
             }
             self.remarks
