@@ -1,6 +1,6 @@
 //! Decodes text files in the encodings that editors commonly use.
 
-const UTF_8: &[u8] = &[0xef, 0xbb, 0xbf];
+pub(super) const UTF_8: &[u8] = &[0xef, 0xbb, 0xbf];
 const UTF_16_LITTLE: &[u8] = &[0xff, 0xfe];
 const UTF_16_BIG: &[u8] = &[0xfe, 0xff];
 

@@ -7,6 +7,7 @@ use std::os::fd::AsFd;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::termios::{LocalFlags, SetArg, Termios, tcgetattr, tcsetattr};
 
+use super::text::UTF_8;
 use super::{InputError, MAX_INPUT_BYTES, read_bytes};
 
 /// Linux's terminals discard the rest of a line after this many bytes.
@@ -14,7 +15,8 @@ const MAX_TYPED: usize = 4095;
 /// How long to wait for the next line of a paste.
 const PASTE_TIMEOUT_MS: u8 = 50;
 
-/// Reads a secret's value. A file and binary input are unchanged. Piped or typed text loses one trailing newline.
+/// Reads a secret's value. A file and binary input are unchanged. Piped or typed text loses one trailing newline, and piped text
+/// its byte order mark.
 ///
 /// # Errors
 /// Fails when it cannot be read, or is far too large.
@@ -44,9 +46,13 @@ pub fn secret_argument(name: &str, argument: String) -> Result<String, InputErro
     Ok(text.trim().to_owned())
 }
 
-/// Removes the newline that `echo` and most other commands add to text. Returns a warning if it may have been part of the value.
+/// Removes the newline that `echo` and most other commands add to text, and the byte order mark that PowerShell adds. Returns a warning
+/// if the newline may have been part of the value.
 fn trim_piped(value: &mut Vec<u8>) -> Option<&'static str> {
     let is_text = std::str::from_utf8(value).is_ok_and(|text| !text.contains('\0'));
+    if is_text && value.starts_with(UTF_8) {
+        value.drain(..UTF_8.len());
+    }
     if !is_text || !value.ends_with(b"\n") {
         return None;
     }
@@ -131,6 +137,15 @@ mod tests {
         let path = folder.path().join("key.pem");
         std::fs::write(&path, "key\n").unwrap();
         assert_eq!(read_value("key", path.to_str()).unwrap(), b"key\n");
+    }
+
+    #[test]
+    fn piped_text_loses_its_byte_order_mark() {
+        for given in ["\u{feff}hunter2", "\u{feff}hunter2\r\n"] {
+            let mut value = given.as_bytes().to_vec();
+            assert_eq!(trim_piped(&mut value), None);
+            assert_eq!(value, b"hunter2");
+        }
     }
 
     #[test]

@@ -79,16 +79,14 @@ Examples:
         #[arg(long)]
         redeploy: bool,
     },
-    /// Delete a secret and all its versions immediately.
+    /// Delete a secret. It can be restored for 7 days.
     ///
-    /// There is no recovery window, so you cannot restore the secret.
+    /// A secret that a service uses is not deleted.
     Delete {
         /// Name or ARN of the secret.
         secret: String,
     },
-    /// Restore a secret that is scheduled for deletion.
-    ///
-    /// Only secrets deleted through the AWS API have a recovery window. `ctl secret delete` is permanent.
+    /// Restore a deleted secret with all its versions.
     Restore {
         /// Name or ARN of the secret.
         secret: String,
@@ -105,6 +103,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
         } => {
             Box::pin(mistakes::check_name(connection, &name)).await?;
             let value = input::read_value(&name, file.as_deref())?;
+            restore_if_deleted(connection, &name).await?;
             let updates = if redeploy {
                 Box::pin(redeploy::updates(connection, &name)).await?
             } else {
@@ -174,15 +173,16 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
         Command::Delete { secret } => {
             let request = DeleteSecretRequest {
                 secret_id: Some(secret),
-                force_delete_without_recovery: Some(true),
-                recovery_window_in_days: None,
+                force_delete_without_recovery: None,
+                recovery_window_in_days: Some(7),
             };
             let response = connection
                 .call(secrets_manager_rpc::DeleteSecret, &request)
                 .await?;
             connection.show(&response, |response| {
                 let name = response.name.as_deref().unwrap_or_default();
-                format!("secret {name} is deleted")
+                let until = output::grid::time(response.deletion_date);
+                format!("secret {name} is deleted; until {until}, `ctl secret restore {name}` recovers it")
             })
         }
         Command::Restore { secret } => {
@@ -209,6 +209,22 @@ pub(crate) async fn exists(connection: &Connection, name: &str) -> Result<bool, 
         }
         Err(error) => Err(error),
     }
+}
+
+/// A deleted secret still holds its name, and a new value must not destroy the earlier ones.
+async fn restore_if_deleted(connection: &Connection, name: &str) -> Result<(), Error> {
+    // A user may be allowed to write a secret, but not to describe it.
+    let described = describe(connection, name).await;
+    if described.is_ok_and(|secret| secret.deleted_date.is_some()) {
+        let request = RestoreSecretRequest {
+            secret_id: Some(name.to_owned()),
+        };
+        connection
+            .call(secrets_manager_rpc::RestoreSecret, &request)
+            .await?;
+        eprintln!("restored the deleted secret {name}");
+    }
+    Ok(())
 }
 
 async fn set(

@@ -11,7 +11,11 @@ import { html } from "../../view.js";
 /** @typedef {{Name: string, Description?: string, Type?: string, KeyId?: string, LastChangedDate?: number, LastModifiedDate?: number}} Entry */
 
 const SET_EFFECT = "Running tasks keep their current values until they are replaced.";
-const DELETE_EFFECT = "All its versions are deleted permanently. New tasks that use it will fail to start.";
+/** @type {Record<string, string>} */
+const DELETE_EFFECT = {
+  secret: "New tasks that use it will fail to start. For 7 days, ctl secret restore recovers it.",
+  parameter: "All its versions are deleted permanently. New tasks that use it will fail to start.",
+};
 
 /** @type {(field: DrawField, existing?: Entry) => unknown} */
 const fields = (field, existing) => [
@@ -68,7 +72,7 @@ const entryList = (kind, result, set, deletion) =>
             label: `Delete ${kind}`,
             command: sh`ctl ${kind} delete ${entry.Name}`,
             calls: [deletion(entry.Name)],
-            effect: DELETE_EFFECT,
+            effect: DELETE_EFFECT[kind],
           }),
         }),
     },
@@ -78,7 +82,7 @@ const entryList = (kind, result, set, deletion) =>
 export function Secrets() {
   const secrets = entryList("secret", useList("secretsmanager:ListSecrets", {}, "SecretList"), setSecret, (SecretId) => [
     "secretsmanager:DeleteSecret",
-    { SecretId, ForceDeleteWithoutRecovery: true },
+    { SecretId, RecoveryWindowInDays: 7 },
   ]);
   const parameters = entryList("parameter", useList("ssm:DescribeParameters", { MaxResults: 50 }, "Parameters"), setParameter, (Name) => [
     "ssm:DeleteParameter",

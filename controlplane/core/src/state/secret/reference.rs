@@ -2,9 +2,10 @@
 
 use super::{CURRENT, Secret};
 use crate::arn::secret_suffix;
-use crate::id::{ParameterName, SecretName};
+use crate::id::{ParameterName, SecretName, ServiceId};
 use crate::state::sealed::Sealed;
 use crate::state::secret::SecretVersion;
+use crate::state::service::{Deployment, ServiceStatus};
 use crate::{ClusterState, advice};
 
 /// The path under which Parameter Store shows the secrets of Secrets Manager.
@@ -103,6 +104,25 @@ impl ClusterState {
             }
             (_, _) => Err(ValueSourceError::Reference(value_from.to_owned())),
         }
+    }
+
+    /// Returns an active service that could not start its tasks without a secret. This scans all services.
+    #[must_use]
+    pub fn service_needing(&self, name: &SecretName) -> Option<&ServiceId> {
+        let is_secret = |reference: &str| matches!(self.value_source(reference), Ok(Source::Secret { secret, .. }) if secret.name == *name);
+        let needs_secret = |deployment: &Deployment| {
+            self.task_definitions
+                .get(&deployment.task_definition)
+                .into_iter()
+                .flat_map(|definition| &definition.content.containers)
+                .any(|container| container.secret_references().any(is_secret))
+        };
+
+        self.services
+            .values()
+            .filter(|service| service.status == ServiceStatus::Active)
+            .find(|service| service.deployments.iter().any(needs_secret))
+            .map(|service| &service.id)
     }
 
     /// Finds a secret by name or ARN, with or without AWS's random suffix.

@@ -39,3 +39,45 @@ async fn only_aws_tools_may_delete_a_listener_that_a_service_uses() {
     elb("DeleteListener", request).await;
     assert!(server.api.newest().listeners.is_empty());
 }
+
+#[tokio::test]
+async fn only_an_aws_client_deletes_a_secret_in_use_or_at_once() {
+    let server = Server::start().await;
+    for name in ["used", "spare"] {
+        let secret = json!({"Name": name, "SecretString": "hunter2"});
+        server.ok("secretsmanager:CreateSecret", secret).await;
+    }
+    let container = json!({"name": "db", "image": "db:1", "memory": 64, "secrets": [{"name": "PASSWORD", "valueFrom": "used"}]});
+    let definition = json!({"family": "db", "containerDefinitions": [container]});
+    server
+        .ok("ecs:CreateCluster", json!({"clusterName": "shop"}))
+        .await;
+    server.ok("ecs:RegisterTaskDefinition", definition).await;
+    let service =
+        json!({"cluster": "shop", "serviceName": "db", "taskDefinition": "db", "desiredCount": 0});
+    server.ok("ecs:CreateService", service).await;
+    let deletion = |name| json!({"SecretId": name, "ForceDeleteWithoutRecovery": true});
+
+    let fault = server
+        .native("DeleteSecret", &deletion("used"))
+        .await
+        .unwrap_err();
+    assert!(
+        fault.message.contains("Service db in cluster shop"),
+        "{}",
+        fault.message
+    );
+
+    server
+        .native("DeleteSecret", &deletion("spare"))
+        .await
+        .unwrap();
+    server
+        .ok("secretsmanager:RestoreSecret", json!({"SecretId": "spare"}))
+        .await;
+
+    server
+        .ok("secretsmanager:DeleteSecret", deletion("used"))
+        .await;
+    assert!(server.api.newest().find_secret("used").is_none());
+}

@@ -30,6 +30,8 @@ use crate::{clock, id, sealing};
 
 /// The default recovery window of a deleted secret, in days.
 const DEFAULT_RECOVERY_DAYS: i64 = 30;
+/// The recovery window after `ctl secret delete`, which is that of a deleted volume.
+const NATIVE_RECOVERY_DAYS: i64 = 7;
 
 /// A plaintext value from a request.
 struct Value {
@@ -239,7 +241,15 @@ pub(super) async fn delete(
         secret => secret?,
     };
     let name = secret.name.clone();
-    let (command, at) = match (force, request.recovery_window_in_days) {
+    let (force, days) = if api.context.dialect.is_aws() {
+        (force, request.recovery_window_in_days)
+    } else {
+        check_unused(&state, &name)?;
+        // The `ctl` of 0.5.0 forces every deletion, so the flag is not its user's choice.
+        let days = request.recovery_window_in_days;
+        (false, days.or(Some(NATIVE_RECOVERY_DAYS)))
+    };
+    let (command, at) = match (force, days) {
         (true, Some(_)) => {
             let what = "You can't use ForceDeleteWithoutRecovery in conjunction with RecoveryWindowInDays.";
             return Err(Rejection::invalid(what).into());
@@ -268,6 +278,17 @@ pub(super) async fn delete(
         name: Some(name.to_string()),
         deletion_date: Some(seconds(at)),
     })
+}
+
+fn check_unused(state: &ClusterState, name: &SecretName) -> Result<(), Rejection> {
+    let Some(service) = state.service_needing(name) else {
+        return Ok(());
+    };
+    let message = format!(
+        "Service {} in cluster {} needs secret {name}. Deploy the service without the secret, or delete the service first.",
+        service.service, service.cluster
+    );
+    Err(Rejection::new(Exception::InvalidRequestException, message))
 }
 
 pub(super) async fn restore(
