@@ -95,6 +95,7 @@ async fn until_somebody_removes_them() -> anyhow::Result<()> {
     }
     ctl(&cluster, &["service", "delete", WEB, "--force"])?;
     eventually(DEADLINE, "the end of the volume", async || {
+        cluster.ctl(&["volume", "delete", "data"]).ok();
         cluster
             .ctl(&["volume", "delete", "data", "--purge", "--yes"])
             .ok();

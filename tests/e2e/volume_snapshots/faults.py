@@ -34,6 +34,7 @@ def check_nothing_is_lost():
     assert (host_of(), shell("md5sum </data/table")) == (1, current)
     ctl(f"volume restore data --snapshot {earlier} --as check")
     assert run(f"md5sum {files('check')}/table")[:32] == original[:32]
+    ctl("volume delete check")
     ctl("volume delete check --purge --yes")
 
 

@@ -80,7 +80,7 @@ pub(crate) enum Command {
         /// Delete only this snapshot, from `ctl volume snapshots`.
         #[arg(long, value_name = "ID", conflicts_with = "copy")]
         snapshot: Option<String>,
-        /// Destroy the deleted volumes of this name now, to free their space. If there are none, destroy the current volume.
+        /// Destroy the deleted volumes of this name now, to free their space. The current volume is never touched.
         #[arg(long, conflicts_with_all = ["copy", "snapshot"])]
         purge: bool,
         /// Do not ask for confirmation (with --purge).

@@ -27,26 +27,19 @@ pub(super) async fn run(connection: &Connection, name: &str) -> Result<(), Error
 }
 
 pub(super) async fn purge(connection: &Connection, name: &str, yes: bool) -> Result<(), Error> {
-    let listed = super::list(connection).await?;
-    let mut deleted = listed.deleted_volumes;
+    let mut deleted = super::list(connection).await?.deleted_volumes;
     deleted.retain(|deleted| deleted.name() == name);
     if deleted.is_empty() {
-        // For an unknown name, the server gives the error.
-        let is_unknown = listed.volumes.iter().all(|volume| volume.name() != name);
-        let question =
-            format!("Destroy the current volume {name} with all its files and snapshots");
-        confirm::ask(&question, yes || is_unknown)?;
-        deleted.extend(remove(connection, name, None).await?.deleted_volume);
-    } else {
-        let times =
-            Vec::from_iter(deleted.iter().map(|deleted| time(deleted.deleted_at))).join(", ");
-        confirm::ask(
-            &format!(
-                "Destroy the files and snapshots of volume {name} as it was deleted at {times}"
-            ),
-            yes,
-        )?;
+        return Err(Error::InvalidInput(format!(
+            "there is no deleted volume {name}, and --purge never destroys a current one; see `ctl volume list`"
+        )));
     }
+
+    let times = Vec::from_iter(deleted.iter().map(|deleted| time(deleted.deleted_at))).join(", ");
+    confirm::ask(
+        &format!("Destroy the files and snapshots of volume {name} as it was deleted at {times}"),
+        yes,
+    )?;
     for deleted in deleted {
         remove(connection, name, deleted.copy).await?;
     }

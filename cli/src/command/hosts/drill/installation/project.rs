@@ -35,6 +35,8 @@ pub(super) async fn delete(ctl: &Ctl<'_>) -> anyhow::Result<()> {
             .await?;
     }
     if lists("volume list").await? {
+        // Only a deleted volume can be purged, and `ctl down` may have deleted this one already.
+        drop(ctl.run(&format!("volume delete {NAME}"), "").await);
         ctl.run(&format!("volume delete {NAME} --purge --yes"), "")
             .await?;
     }
