@@ -231,10 +231,11 @@ async fn serve<R: Runtime>(
         stopped_task_retention: config.stopped_task_retention,
         stopped_task_bytes: machine::share_of_disk(&config.data_dir, config.stopped_task_share),
     };
-    let streams = Streams {
+    let mut streams = Streams {
         runtime: Arc::clone(&runtime),
         records: records.clone(),
         volumes: volumes.clone(),
+        volume_host: None,
         control_plane: control_plane.clone(),
     };
     let sampled = Arc::clone(&runtime);
@@ -301,7 +302,7 @@ async fn serve<R: Runtime>(
     };
     if let Some(host) = host {
         host.start_pressure_monitor(config, &mut session, disk.evictions.clone(), &ending.now);
-        host.start_volume_services(config, &mut session, &ending.now);
+        streams.volume_host = Some(host.start_volume_services(config, &mut session, &ending.now));
     }
     info!(
         container_instance = session.register.container_instance_id,

@@ -1,7 +1,7 @@
 //! Runs the volume jobs that the control plane assigns to this host, each on a thread of its own.
 //!
 //! `snapshot`, `relocate` and `restore` are the kinds of job, and `job` is their common state. `repository` opens snapshots on a disk,
-//! in a bucket or through `peer_client`. `peer_server` serves the jobs of other hosts.
+//! in a bucket or through `peer_client`. `peer_server` serves the jobs of other hosts. `temporary` takes a snapshot for an archive.
 
 pub(crate) mod fencing;
 mod hooks;
@@ -12,6 +12,7 @@ mod relocate;
 mod repository;
 mod restore;
 mod snapshot;
+pub(crate) mod temporary;
 
 use std::collections::BTreeMap;
 use std::io;

@@ -50,7 +50,7 @@ impl HostParts {
         config: &Config,
         session: &mut Session,
         stop: &CancellationToken,
-    ) {
+    ) -> Arc<volume_jobs::Host> {
         let reach = if session.control_plane.credentials().is_some() {
             "peer"
         } else {
@@ -71,6 +71,7 @@ impl HostParts {
             channels: session.volume_jobs.clone(),
             runtime: tokio::runtime::Handle::current(),
         });
+        let for_streams = Arc::clone(&host);
         let jobs = volume_jobs::Supervisor::new(&host);
         let blobs = BlobsServer::from_arc(Arc::clone(&self.registry.neighbours));
         self.listener.set_routes(
@@ -94,5 +95,6 @@ impl HostParts {
                 fencing.renew(&host.control_plane, &host.container_instance_id)
             );
         }));
+        for_streams
     }
 }

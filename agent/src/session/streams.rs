@@ -47,6 +47,8 @@ pub(crate) struct Streams<R> {
     pub(crate) runtime: Arc<R>,
     pub(crate) records: Records,
     pub(crate) volumes: Volumes,
+    /// `None` with a runtime that cannot pause tasks.
+    pub(crate) volume_host: Option<Arc<crate::volume_jobs::Host>>,
     pub(crate) control_plane: ControlPlane,
 }
 
@@ -149,7 +151,16 @@ impl<R: Runtime> Streams<R> {
         };
         let (task, container, caller) = (&request.task_id, &request.container, &request.caller);
         match purpose {
-            Purpose::ReadVolume(volume) => volume::read(&self.volumes, &volume, client, stop).await,
+            Purpose::ReadVolume(volume) => {
+                volume::read(
+                    &self.volumes,
+                    self.volume_host.clone(),
+                    &volume,
+                    client,
+                    stop,
+                )
+                .await
+            }
             Purpose::WriteVolume(volume) => {
                 volume::write(&self.volumes, &volume, incoming, client, stop).await
             }

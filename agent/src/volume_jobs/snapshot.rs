@@ -102,7 +102,7 @@ fn prepare(job: &Job, spec: &VolumeJobSpec, captures: &mut [&mut Capture<'_>]) -
 fn freeze(job: &Job, spec: &VolumeJobSpec, captures: &mut [&mut Capture<'_>]) -> io::Result<i64> {
     job.step("pausing the tasks");
     let (tasks, limit, started) = (
-        writers(job, spec)?,
+        writers(&job.host, &spec.parts)?,
         Duration::from_millis(spec.max_pause_ms),
         Instant::now(),
     );
@@ -127,7 +127,10 @@ fn freeze(job: &Job, spec: &VolumeJobSpec, captures: &mut [&mut Capture<'_>]) ->
         )
     });
     result.map_err(|_| pause_too_long(spec, captures))??;
-    if writers(job, spec)?.iter().any(|task| !tasks.contains(task)) {
+    if writers(&job.host, &spec.parts)?
+        .iter()
+        .any(|task| !tasks.contains(task))
+    {
         return Err(io::Error::other(
             "a task started with the volume during the pause",
         ));
@@ -187,17 +190,14 @@ pub(super) fn writing_containers<'a>(
     })
 }
 
-fn writers(job: &Job, spec: &VolumeJobSpec) -> io::Result<Vec<TaskId>> {
+pub(super) fn writers(host: &Host, parts: &[VolumeJobPart]) -> io::Result<Vec<TaskId>> {
     let mut writers = Vec::new();
-    for (id, task) in tasks_with(&job.host, &spec.parts)
-        .into_iter()
-        .filter(|(_, task)| {
-            spec.parts
-                .iter()
-                .any(|part| writing_containers(task, part).next().is_some())
-        })
-    {
-        if job.host.containerd.freezer.has_group(&id) {
+    for (id, task) in tasks_with(host, parts).into_iter().filter(|(_, task)| {
+        parts
+            .iter()
+            .any(|part| writing_containers(task, part).next().is_some())
+    }) {
+        if host.containerd.freezer.has_group(&id) {
             writers.push(id);
         } else if task.known_status == "RUNNING" && task.desired_status == "RUNNING" {
             return Err(io::Error::other(format!(

@@ -16,6 +16,7 @@ use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 use crate::runtime::stream::{CHUNK, Incoming, Outgoing, failed};
+use crate::volume_jobs::temporary::TemporarySnapshot;
 use root::Root;
 
 /// Sends a file or a directory.
@@ -40,11 +41,18 @@ pub(super) async fn read(
 /// Sends a directory of the host.
 pub(super) async fn read_directory(
     directory: PathBuf,
+    take_snapshot: impl FnOnce() -> io::Result<Option<TemporarySnapshot>> + Send + 'static,
     client: Outgoing,
     stop: &CancellationToken,
 ) -> End {
     let send = client.clone();
-    let work = move || read::run(&Root::at(directory)?, "/", ArchiveKind::Backup, send);
+    let work = move || {
+        let snapshot = take_snapshot()?;
+        let directory = snapshot
+            .as_ref()
+            .map_or(directory, TemporarySnapshot::directory);
+        read::run(&Root::at(directory)?, "/", ArchiveKind::Backup, send)
+    };
     carry_out(work, client, stop).await
 }
 

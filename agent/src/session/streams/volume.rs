@@ -4,6 +4,7 @@ use std::fs::{self, Permissions};
 use std::io::{self, Read};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
 
 use nix::sys::stat::Mode;
 use nix::unistd::{mkfifo, syncfs};
@@ -17,11 +18,14 @@ use tracing::info;
 
 use super::files::{self, carry_out};
 use crate::runtime::stream::{Incoming, Outgoing, failed};
+use crate::volume_jobs::Host;
+use crate::volume_jobs::temporary::TemporarySnapshot;
 use crate::volumes::{Volumes, is_name};
 
 /// Sends all files of a volume.
 pub(super) async fn read(
     volumes: &Volumes,
+    host: Option<Arc<Host>>,
     volume: &ReadVolume,
     client: Outgoing,
     stop: &CancellationToken,
@@ -31,7 +35,13 @@ pub(super) async fn read(
         let name = &volume.name;
         return failed(format!("this host has no files of volume {name} yet"));
     }
-    files::read_directory(directory, client, stop).await
+
+    let volume = volume.clone();
+    let take_snapshot = move || match host.filter(|_| volume.in_use) {
+        Some(host) => TemporarySnapshot::take(&host, &volume),
+        None => Ok(None),
+    };
+    files::read_directory(directory, take_snapshot, client, stop).await
 }
 
 /// Receives a volume's files into a temporary directory, which is renamed only once all of them are on disk.

@@ -77,15 +77,17 @@ fn availability(state: &ClusterState, id: &VolumeId, volume: &Volume, now: Times
         return row;
     }
     let job = state.job_of(id).filter(|job| job.destination().is_some());
-    let is_unprotected =
-        volumes::interval(state, id).is_none() && !volume.protection.has_explicit_schedule();
-    let risk = is_unprotected.then(|| match volume.protection.is_on_by_default {
-        true => "It has no off-host snapshots. Add a host, or run `ctl volume bucket`.".to_owned(),
-        false => format!(
-            "It has no scheduled snapshots. Run `ctl volume configure {} --snapshot-every 1h`.",
-            id.name
-        ),
-    });
+    let risk = match volumes::interval(state, id) {
+        Some(_) => state.has_only_local_store(id).then(|| {
+            "It has no off-host snapshots. Add a host, or run `ctl volume bucket`.".to_owned()
+        }),
+        None => (!volume.protection.has_explicit_schedule()).then(|| {
+            format!(
+                "It has no scheduled snapshots. Run `ctl volume configure {} --snapshot-every 1h`.",
+                id.name
+            )
+        }),
+    };
     let obstacle = job
         .is_none()
         .then(|| evacuation_obstacle(state, id, volume, now))
@@ -214,7 +216,8 @@ fn staleness(
     volume: &Volume,
     now: Timestamp,
 ) -> Option<String> {
-    let every = volumes::interval(state, id)?;
+    // On a single host, the lack of an off-host snapshot is the row's risk. A failed snapshot and a full disk have their own causes.
+    let every = volumes::interval(state, id).filter(|_| !state.has_only_local_store(id))?;
     if now.since(volume.protection.changed_at.unwrap_or(volume.created_at)) < GRACE
         || volume.protection.found_empty_at.is_some()
     {

@@ -23,15 +23,29 @@ const HOST_TIMEOUT: Duration = Duration::from_secs(10);
 const STORE_TIMEOUT: Duration = Duration::from_mins(5);
 const MAX_CLOCK_SKEW: Duration = Duration::from_mins(5);
 
-/// Returns how often a volume is snapshotted. The default schedule applies only where snapshots can leave the host.
+/// Returns how often a volume is snapshotted.
 #[must_use]
 pub fn interval(state: &ClusterState, id: &VolumeId) -> Option<Duration> {
-    let protection = &state.volumes.get(id)?.protection;
-    protection.policy().every.filter(|_| {
-        protection.has_explicit_schedule()
-            || state.storage.bucket.is_some()
-            || placement::peers(state, id).next().is_some()
-    })
+    state.volumes.get(id)?.protection.policy().every
+}
+
+impl ClusterState {
+    /// Returns whether there is neither a bucket nor another host for a volume's snapshots.
+    pub(crate) fn has_only_local_store(&self, id: &VolumeId) -> bool {
+        self.storage.bucket.is_none() && placement::peers(self, id).next().is_none()
+    }
+}
+
+/// While another host is merely unavailable, the default schedule waits for it. It never fills the volume's own disk.
+fn has_store(state: &ClusterState, id: &VolumeId, volume: &Volume) -> bool {
+    let has_room = state
+        .container_instances
+        .get(&volume.container_instance)
+        .is_some_and(|host| !host.disk_pressure);
+
+    volume.protection.has_explicit_schedule()
+        || placement::off_host_store(state, id).is_some()
+        || has_room && state.has_only_local_store(id)
 }
 
 /// Leader-local inputs that are not in the replicated state.
@@ -119,8 +133,7 @@ pub fn start_due_jobs(
         let volume = &state.volumes[id];
         if state.is_connected(&volume.container_instance)
             && queue.all().all(|job| job.host != volume.container_instance)
-            && (volume.protection.has_explicit_schedule()
-                || placement::off_host_store(state, id).is_some())
+            && has_store(state, id, volume)
         {
             queue.offer(planner().snapshot(id).ok());
         }

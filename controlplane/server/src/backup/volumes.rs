@@ -19,7 +19,7 @@ pub(super) fn name(volume: &VolumeId) -> String {
     format!("{}/{}", volume.cluster, volume.name)
 }
 
-/// Sends a volume's files, even if tasks are using it.
+/// Sends a volume's files. If tasks are using it, its host reads them from a temporary snapshot.
 pub(super) async fn send(socket: &Path, volume: &VolumeId, to: &Parts) -> Result<(), Status> {
     copy(socket, volume, to).await.map_err(|status| {
         Status::failed_precondition(format!(
@@ -34,7 +34,7 @@ async fn copy(socket: &Path, volume: &VolumeId, to: &Parts) -> Result<(), Status
     let read = ReadVolume {
         name: volume.name.clone(),
         in_use: true,
-        generation: 0,
+        ..ReadVolume::default()
     };
     let open = Open {
         cluster: volume.cluster.to_string(),

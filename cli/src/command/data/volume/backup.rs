@@ -39,7 +39,7 @@ pub(crate) struct Backup {
     ///
     /// The archive is compressed with gzip if its name ends in .gz or .tgz.
     file: PathBuf,
-    /// Back up the volume even if tasks are using it.
+    /// Back up the volume even if tasks are using it, from a temporary snapshot.
     #[arg(long)]
     in_use: bool,
 }
@@ -82,7 +82,7 @@ async fn write_to_end(connection: &Connection, backup: Backup) -> Result<(), Err
     let purpose = Purpose::ReadVolume(ReadVolume {
         name: name.clone(),
         in_use,
-        generation: 0,
+        ..ReadVolume::default()
     });
     let opened = stream::open_without_task(connection, purpose).await?;
     let compressed = is_compressed(&file);

@@ -153,8 +153,10 @@ fn reading(
     }
     let generation = volume.generation;
     let instance = volume.container_instance.clone();
+    let max_pause = volume.protection.policy().max_pause;
     let wanted = Wanted::ReadVolume(ReadVolume {
         generation,
+        max_pause_ms: max_pause.as_millis().try_into().unwrap_or(u64::MAX),
         ..read.clone()
     });
     Ok((files(id, instance, generation), wanted))
