@@ -110,6 +110,17 @@ boot_agent() {
     provision agent
 }
 
+# No admin reads this output, and the journal must not keep the key. Without its public half, `ctl status` asks for a new key.
+discard_recovery_key() {
+    local line
+    while IFS= read -r line; do
+        case $line in
+            *AGE-SECRET-KEY-1*) rm -f "$data/server/recovery-key.pub" ;;
+            provision:*) echo "$line" ;;
+        esac
+    done
+}
+
 create_or_join() {
     local digest running server
     digest=$(parameter authority)
@@ -118,7 +129,7 @@ create_or_join() {
     if [ "$digest" = pending ] && [ -z "$running" ]; then
         [ "$address" = "${addresses[0]}" ] || fail "waiting for the first server, ${addresses[0]}"
         touch "$STATE_DIRECTORY/first"
-        provision --first server
+        provision --first server | discard_recovery_key
         return
     fi
     parameter server-token >"$scratch/token" ||
@@ -139,6 +150,7 @@ boot_server() {
     operator setting set ec2-certificates "$(<$settings/ec2.pem)"
     operator setting set ec2-join-groups "$JOIN_GROUP"
     invite
+    [ -z "$BACKUP_BUCKET" ] || operator backup schedule --to hosts --every 1h --recipient "$BACKUP_RECIPIENT"
     # Last, so that an unusable bucket does not block the other hosts.
     [ -z "$BACKUP_BUCKET" ] || operator backup schedule --to "${AWS_ENDPOINT_URL:-$S3_URL}/$BACKUP_BUCKET" \
         --bucket-region "$REGION" --recipient "$BACKUP_RECIPIENT"

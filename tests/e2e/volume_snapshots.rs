@@ -25,6 +25,12 @@ async fn a_backup_from_before_a_failover_does_not_bring_back_older_data() -> any
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test-extended`"]
+async fn the_recovery_key_and_the_second_host_recover_the_first_hosts_data() -> anyhow::Result<()> {
+    run("recovery", 2, &[]).await
+}
+
+#[tokio::test]
 #[ignore = "waits for timeouts: `make test-long`"]
 async fn interrupted_snapshots_and_moves_lose_nothing() -> anyhow::Result<()> {
     run("faults", 2, &[]).await

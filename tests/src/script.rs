@@ -115,6 +115,7 @@ pub async fn run_with_faults(
                 reply = host.data_directory("controlplane").display().to_string();
             }
             "start_restored_server" => host.start_server()?,
+            "init_output" => reply = host.init_output.replace('\n', " "),
             "agent_pid" => reply = host.role(Role::Agent)?.pid()?.to_string(),
             _ => bail!("unknown fault {fault}"),
         }

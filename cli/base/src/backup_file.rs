@@ -12,6 +12,44 @@ use crate::error::Error;
 use crate::output::grid::{MAX_LISTED, name_list, time};
 use crate::output::progress::Progress;
 
+/// The key that opens a cluster's automatic backups.
+pub struct RecoveryKey {
+    /// Shown to the user once, and never stored.
+    pub secret: String,
+    pub recipient: String,
+}
+
+impl std::fmt::Debug for RecoveryKey {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter
+            .debug_struct("RecoveryKey")
+            .finish_non_exhaustive()
+    }
+}
+
+impl RecoveryKey {
+    pub const PREFIX: &str = "AGE-SECRET-KEY-1";
+
+    #[must_use]
+    pub fn generate() -> Self {
+        let (file, recipient) = Key::generate();
+        let secret = file.lines().find(|line| line.starts_with(Self::PREFIX));
+        Self {
+            secret: secret.expect("a key file has a key").to_owned(),
+            recipient,
+        }
+    }
+
+    /// Returns the text that hands over a key. Saved to a file, it works with `--key-file`.
+    #[must_use]
+    pub fn notice(secret: &str) -> String {
+        format!(
+            "This is the cluster's recovery key. It is shown only once, and the servers do not keep it:\n\n  {secret}\n\n\
+             Store it outside the cluster, such as in a password manager. You need it to restore a backup."
+        )
+    }
+}
+
 /// An open backup file and its key.
 #[derive(Debug)]
 pub struct Opened {
@@ -111,6 +149,13 @@ mod tests {
     use roadstead_client::proto::console::{OffHostSnapshot, UncoveredVolume};
 
     use super::*;
+
+    #[test]
+    fn the_notice_of_a_recovery_key_is_a_key_file() {
+        let key = RecoveryKey::generate();
+        let read = Key::identity(&RecoveryKey::notice(&key.secret)).unwrap();
+        assert_eq!(read.public(), Some(key.recipient));
+    }
 
     #[test]
     fn gaps_are_named_and_long_lists_are_truncated() {

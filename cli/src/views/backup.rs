@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use roadstead_base::output::grid::{fields, time};
 use roadstead_base::output::terminal;
-use roadstead_client::proto::console::{BackupSchedule, RestoreStatus};
+use roadstead_client::proto::console::{BackupSchedule, RecoveryStatus, RestoreStatus};
 
 /// Renders the backup schedule and the result of the last backup.
 pub(crate) fn schedule(schedule: &BackupSchedule) -> String {
@@ -30,6 +30,17 @@ pub(crate) fn schedule(schedule: &BackupSchedule) -> String {
             .map(|why| ("Backup FAILED", why.clone())),
     );
     fields(lines)
+}
+
+/// Renders the backups that the recovery key opens, and whether any has left the leader's host.
+pub(crate) fn recovery(status: &RecoveryStatus) -> Option<String> {
+    let backups = status.schedule.as_ref().map(schedule);
+    let parts = Vec::from_iter(
+        backups
+            .into_iter()
+            .chain(status.risk.as_deref().map(terminal::plain)),
+    );
+    (!parts.is_empty()).then(|| parts.join("\n"))
 }
 
 /// Renders the status of an unfinished restore.

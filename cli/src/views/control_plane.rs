@@ -40,6 +40,7 @@ pub(crate) fn status(status: &DescribeControlPlaneResponse) -> String {
     let rest = rest + &super::network::problems(&status.network_problems);
     let rest = rest + &super::registry::problems(&status.registry_problems);
     let more = [
+        status.recovery.as_ref().and_then(backup::recovery),
         status.backup_schedule.as_ref().map(backup::schedule),
         (!status.drills.is_empty()).then(|| drills(&status.drills)),
         status.restore.as_ref().map(backup::restore),

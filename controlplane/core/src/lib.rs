@@ -7,7 +7,7 @@
 //!
 //! ```text
 //! action  notify  release           the action log and `ctl why`; incidents; the next step of a release
-//! removal                           the next step in the deletion of a project
+//! removal  recovery                 the next step in the deletion of a project; when and where the state is backed up
 //! health                            what is down or degraded, and why
 //! host_scaling  patching            adds and removes hosts; updates and reboots them
 //! plan                              tries a change on a copy of the state
@@ -61,6 +61,7 @@ pub mod notify;
 pub mod patching;
 pub mod plan;
 pub mod policy;
+pub mod recovery;
 pub mod registry;
 pub mod rejection;
 pub mod release;

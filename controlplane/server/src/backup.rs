@@ -11,13 +11,14 @@
 //! volumes/CLUSTER/NAME   tar archives
 //! ```
 //!
-//! `schedule` writes automatic backups, `restore` and `recover` build a data directory, and `resume` reconnects the
-//! hosts.
+//! `schedule` writes a user's automatic backups, and `recovery_key` those that every cluster has. `restore` and `recover` build a data
+//! directory, and `resume` reconnects the hosts.
 
 mod coverage;
 mod images;
 mod original;
 mod recover;
+pub(crate) mod recovery_key;
 mod restore;
 pub(crate) mod resume;
 pub(crate) mod schedule;
@@ -50,6 +51,7 @@ use crate::{Config, clock};
 pub use images::{NamedImage, named_images};
 pub use original::Original;
 pub use recover::Recovery;
+pub use recovery_key::{RECIPIENT_FILE, store_part};
 pub use restore::{Contents, Restored, inspect, original, restore, verify};
 
 /// A data directory with this file is a [rehearsal](Config::is_rehearsal).

@@ -64,6 +64,7 @@ def bad_files_are_refused():
         refused(f"restore {name} --data-dir never", "damaged or cut short")
     assert os.listdir("never/server") == ["ctl.pid"]
     refused("backup verify all.backup", "is not the one", ROADSTEAD_BACKUP_PASSPHRASE="another")
+    refused("backup verify all.backup", "pass --key-file or --passphrase-file", ROADSTEAD_BACKUP_PASSPHRASE="")
     refused("backup other", "ROADSTEAD_BACKUP_PASSPHRASE", ROADSTEAD_BACKUP_PASSPHRASE="")
 
 

@@ -115,6 +115,15 @@ async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()>
             program.display()
         );
     }
+    let backup = json(&hosts[0], &upgrade(&new, 30))?["backup"].take();
+    let key = hosts[0].data_directory("recovery.key");
+    fs::write(&key, &hosts[0].init_output)?;
+    let backup = backup.as_str().context("no backup")?;
+    ctl(
+        &hosts[0],
+        &format!("backup verify {backup} --key-file {}", key.display()),
+    )?;
+
     assert_eq!(tasks(&hosts[0])?, before);
     ctl(
         &hosts[0],

@@ -35,6 +35,8 @@ pub struct Host {
     pub program: PathBuf,
     /// The flags of a server that is started from now on.
     pub server_flags: Vec<&'static str>,
+    /// The output of `ctl server init`, which has the recovery key.
+    pub init_output: String,
 }
 
 impl Host {
@@ -52,6 +54,7 @@ impl Host {
             roles: BTreeMap::new(),
             program: binaries::ctl(),
             server_flags: SERVER_FLAGS.to_vec(),
+            init_output: String::new(),
         })
     }
 
@@ -105,7 +108,7 @@ impl Host {
     pub(super) fn start_first_server(&mut self) -> anyhow::Result<()> {
         let (address, data) = (self.address.to_string(), self.data("controlplane"));
         let place = ["--address", address.as_str(), "--data-dir", data.as_str()];
-        self.ctl(&[["server", "init"].as_slice(), &place].concat(), "")?;
+        self.init_output = self.ctl(&[["server", "init"].as_slice(), &place].concat(), "")?;
         self.start_server()
     }
 

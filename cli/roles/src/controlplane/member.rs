@@ -4,12 +4,15 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
+use anyhow::Context as _;
+use roadstead_base::backup_file::RecoveryKey;
 use roadstead_base::config::{self, ConfigError};
 use roadstead_base::error::Error;
 use roadstead_base::join::{self, Member, Record};
 use roadstead_base::{context, output};
-use roadstead_client::Endpoint;
 use roadstead_client::join::Applicant;
+use roadstead_client::{Endpoint, durable};
+use roadstead_server::backup::RECIPIENT_FILE;
 use roadstead_server::{Config, Remote};
 
 use super::DEFAULT_DATA_DIR;
@@ -73,7 +76,7 @@ pub(super) fn apply(
     Ok(())
 }
 
-/// Makes this host the first server.
+/// Makes this host the first server, and prints the cluster's recovery key.
 ///
 /// # Errors
 /// Fails when the data directory is another server's.
@@ -91,6 +94,13 @@ pub(super) fn init(server: &NewServer) -> Result<(), Error> {
         servers: vec![endpoint.to_string()],
         member: Some(member),
     };
+
+    // The key is shown before the record exists, so that an interrupted run starts again with a new one.
+    let key = RecoveryKey::generate();
+    durable::replace(&data_dir.join(RECIPIENT_FILE), key.recipient.as_bytes())
+        .context("cannot store the recovery key's public half")?;
+    output::write_line(&format!("{}\n", RecoveryKey::notice(&key.secret)))?;
+
     record.save(&data_dir)?;
     output::write_line(&format!(
         "initialized the first server, at {endpoint}; start it with `ctl server run`, then join other hosts with tokens from `ctl token create`"
@@ -188,6 +198,8 @@ mod tests {
         init(&server(folder.path(), "10.0.0.1")).unwrap();
         let record = Record::load(&folder.path().join("data")).unwrap();
         assert_eq!(record.servers, ["https://10.0.0.1:7443"]);
+        let stored = std::fs::read_to_string(folder.path().join("data").join(RECIPIENT_FILE));
+        assert!(stored.unwrap().starts_with("age1"));
         let again = init(&server(folder.path(), "10.0.0.1")).unwrap_err();
         assert!(
             again.to_string().contains("already belongs to a server"),

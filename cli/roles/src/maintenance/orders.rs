@@ -7,6 +7,7 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use roadstead_client::proto::console::RoleFacts;
 use roadstead_client::proto::maintenance::order::Kind;
 use roadstead_client::proto::maintenance::{Answer, HostCommandStatus, Order};
+use roadstead_server::backup::store_part;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tracing::{error, info, warn};
@@ -143,6 +144,12 @@ impl Maintenance {
                         })
                         .await?,
                     )
+                }
+                Kind::StoreBackup(part) => {
+                    let directory = self.data_dir.clone();
+                    roadstead_client::spawn_blocking(move || store_part(&directory, &part))
+                        .await??;
+                    CommandOutcome::Nothing
                 }
                 Kind::CutNetwork(cut) => {
                     self.agent().and(self.programs())?;

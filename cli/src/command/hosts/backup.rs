@@ -1,5 +1,6 @@
 //! `ctl backup`
 
+pub(super) mod recovery_key;
 #[cfg(feature = "roles")]
 pub(crate) mod restore;
 mod schedule;
@@ -68,15 +69,20 @@ pub(crate) enum Command {
     },
     /// Schedule automatic backups to a directory or an S3 bucket.
     Schedule(schedule::Args),
-    /// Generate a key pair for encrypting backups.
+    /// Create the cluster's recovery key, or a key pair for your own backups.
     ///
-    /// Writes the private key to a new file, and prints the public key for --recipient.
-    #[command(after_help = "Examples:\n  ctl backup key backup.key")]
+    /// Without FILE, prints a new recovery key once. The cluster then backs up its state to other hosts, encrypted for that key.
+    ///
+    /// With FILE, writes a private key to it, prints the public key for --recipient, and leaves the cluster unchanged.
+    #[command(after_help = "Examples:\n  ctl backup key\n  ctl backup key backup.key")]
     Key {
         /// File to write the private key to.
         ///
         /// Store the file away from the servers.
-        file: PathBuf,
+        file: Option<PathBuf>,
+        /// Replace an existing recovery key without confirmation.
+        #[arg(short, long, conflicts_with = "file")]
+        yes: bool,
     },
 }
 
@@ -90,7 +96,7 @@ pub(crate) struct Content {
     registry: bool,
     /// Include volumes that outlive their tasks.
     ///
-    /// Files can change while they are read, so a database needs its own dump.
+    /// A volume in use is read from a temporary snapshot, which needs free space on its host.
     #[arg(long)]
     volumes: bool,
 }
@@ -113,7 +119,7 @@ pub(crate) struct KeyArgs {
     /// Without a passphrase or key flag, the passphrase is read from `ROADSTEAD_BACKUP_PASSPHRASE`.
     #[arg(long, value_name = "FILE")]
     passphrase_file: Option<String>,
-    /// Use the private key in this file, from `ctl backup key` or age-keygen.
+    /// Use the private key in this file: the recovery key, or one from `ctl backup key` or age-keygen.
     #[arg(long, value_name = "FILE")]
     key_file: Option<String>,
     /// Encrypt with this public key (age1…).
@@ -124,6 +130,19 @@ pub(crate) struct KeyArgs {
 }
 
 impl KeyArgs {
+    /// Reads a key that can open a backup, which a public key cannot.
+    #[cfg(feature = "roles")]
+    fn read_private(&self) -> Result<Key, Error> {
+        let has_file = self.passphrase_file.is_some() || self.key_file.is_some();
+        let has_passphrase = passphrase(std::env::var(PASSPHRASE).ok().as_deref()).is_some();
+        if self.recipient.is_some() || !has_file && !has_passphrase {
+            return Err(Error::InvalidInput(format!(
+                "opening a backup needs its private key or passphrase: pass --key-file or --passphrase-file, or set {PASSPHRASE}"
+            )));
+        }
+        self.read()
+    }
+
     fn read(&self) -> Result<Key, Error> {
         let (key, problem) = match (&self.passphrase_file, &self.key_file, &self.recipient) {
             (Some(file), ..) => (
@@ -168,14 +187,14 @@ pub(crate) fn run_alone(backup: &Backup, format: Format) -> Option<Result<(), Er
     match backup.command.as_ref()? {
         #[cfg(feature = "roles")]
         Command::Verify { file, key } => Some(verify(file, key, format)),
-        Command::Key { file } => Some(make_key(file)),
+        Command::Key { file, .. } => file.as_deref().map(make_key),
         Command::Schedule(_) => None,
     }
 }
 
 #[cfg(feature = "roles")]
 fn verify(file: &Path, key: &KeyArgs, format: Format) -> Result<(), Error> {
-    let contents = roadstead_base::backup_file::Opened::new(file, || key.read())?
+    let contents = roadstead_base::backup_file::Opened::new(file, || key.read_private())?
         .read(roadstead_roles::backup::verify)?;
     match format {
         Format::Json => output::write_json(&contents),
@@ -206,20 +225,36 @@ pub(crate) async fn run(connection: &Connection, backup: Backup) -> Result<(), E
     if let Some(Command::Schedule(args)) = &backup.command {
         return schedule::run(connection, args).await;
     }
+    if let Some(Command::Key { yes, .. }) = &backup.command {
+        return recovery_key::run(connection, *yes).await;
+    }
+
+    let path = backup.file.unwrap_or_default();
+    let key = backup.key.read()?;
     // Cancellation drops the future, which deletes the temporary file.
     let stop = roadstead_base::stop::on_signal()?;
-    let written = stop
-        .run_until_cancelled(Box::pin(write(connection, &backup)))
-        .await;
-    written.unwrap_or_else(|| {
+    let writing = Box::pin(write(connection, &path, &key, backup.content.request()));
+    let (bytes, gaps) = stop.run_until_cancelled(writing).await.unwrap_or_else(|| {
         Err(Error::Interrupted(
             "interrupted; no backup was written".to_owned(),
         ))
+    })?;
+
+    let result = json!({"file": path, "bytes": bytes, "notCovered": gaps});
+    connection.show(&result, |_| {
+        let size = output::grid::size(bytes);
+        let summary = format!("wrote the backup to {} ({size})", path.display());
+        roadstead_base::backup_file::with_gaps(summary, gaps.as_ref())
     })
 }
 
-async fn write(connection: &Connection, backup: &Backup) -> Result<(), Error> {
-    let (path, key) = (backup.file.clone().unwrap_or_default(), backup.key.read()?);
+/// Writes a backup, and returns its size and the data that it does not cover.
+async fn write(
+    connection: &Connection,
+    path: &Path,
+    key: &Key,
+    request: CreateBackupRequest,
+) -> Result<(u64, Option<BackupGaps>), Error> {
     let cannot = || format!("cannot write {}", path.display());
     if path.metadata().is_ok_and(|found| !found.is_file()) {
         return Err(Error::InvalidInput(format!(
@@ -231,13 +266,7 @@ async fn write(connection: &Connection, backup: &Backup) -> Result<(), Error> {
         .parent()
         .filter(|folder| !folder.as_os_str().is_empty());
     let draft = NamedTempFile::new_in(folder.unwrap_or(Path::new("."))).with_context(cannot)?;
-    let mut writer = Writer::new(draft, &key).with_context(cannot)?;
-    let request = backup.content.request();
-    if request.volumes() {
-        eprintln!(
-            "warning: a database may be unable to open a volume that was backed up while the database was writing"
-        );
-    }
+    let mut writer = Writer::new(draft, key).with_context(cannot)?;
     let mut parts = connection
         .with_channel(async |to| {
             BackupFilesClient::new(to)
@@ -265,13 +294,8 @@ async fn write(connection: &Connection, backup: &Backup) -> Result<(), Error> {
     let bytes = draft
         .as_file()
         .sync_all()
-        .and_then(|()| draft.persist(&path)?.metadata())
+        .and_then(|()| draft.persist(path)?.metadata())
         .with_context(cannot)?
         .len();
-    let result = json!({"file": path, "bytes": bytes, "notCovered": gaps});
-    connection.show(&result, |_| {
-        let size = output::grid::size(bytes);
-        let summary = format!("wrote the backup to {} ({size})", path.display());
-        roadstead_base::backup_file::with_gaps(summary, gaps.as_ref())
-    })
+    Ok((bytes, gaps))
 }

@@ -20,9 +20,11 @@ use roadstead_base::output::progress::Progress;
 use roadstead_client::proto::console::{InspectHostsRequest, RoleFacts, RoleReport};
 use roadstead_client::proto::maintenance::order::Kind;
 use roadstead_client::proto::maintenance::{KeepProgram, SendProgram, TryProgram, UndoProgram};
+use roadstead_client::with_causes;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
+use super::backup::recovery_key::UpgradeBackup;
 use super::role_reports::{self, name};
 use binaries::Binary;
 use order::{check_ready, has, plan, rollback_blocker};
@@ -36,7 +38,8 @@ const TIME_TO_RECONNECT: Duration = Duration::from_secs(15);
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Take a backup first. Roles are upgraded in this order: followers, the leader, load balancers, agents.
+The command first writes a backup to this machine, and prints a recovery key if the cluster has none.
+Roles are upgraded in this order: followers, the leader, load balancers, agents.
 Every role must run version 0.5.0 or later.
 
 Each role stores the new binary in its data directory. The installed `ctl` is not changed, and takes
@@ -103,6 +106,10 @@ pub(crate) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
             }
         });
     }
+
+    let backup = Box::pin(UpgradeBackup::take(connection))
+        .await
+        .map_err(|error| not_upgraded(&format!("the backup failed: {}", with_causes(&error))))?;
     for (number, (role, binary)) in planned.iter().enumerate() {
         eprintln!("[{}/{}] {}", number + 1, planned.len(), name(role));
         if let Err(why) = Box::pin(run.upgrade(role, binary)).await {
@@ -114,9 +121,12 @@ pub(crate) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
             )));
         }
     }
+    Box::pin(backup.register_key(connection)).await.context(
+        "the roles were upgraded, but the recovery key was not set; run `ctl backup key`",
+    )?;
+
     let digests = Vec::from_iter(binaries.iter().map(|binary| &binary.digest));
-    let shown =
-        json!({"programDigest": digests.first(), "programDigests": digests, "upgraded": names});
+    let shown = json!({"programDigest": digests.first(), "programDigests": digests, "upgraded": names, "backup": backup.file});
     connection.show(&shown, |_| {
         format!(
             "all {} roles run binary {}; upgraded now: {}",
@@ -187,7 +197,7 @@ impl Run<'_> {
         role_reports::until_healthy(self.timeout, Duration::ZERO, all).await?;
         self.send(role, binary)
             .await
-            .map_err(|error| roadstead_client::with_causes(&error))?;
+            .map_err(|error| with_causes(&error))?;
         // Check again after the slow upload: a second server must not restart while one is down.
         role_reports::until_healthy(self.timeout, Duration::ZERO, all).await?;
         let seconds = (self.timeout + self.settle + MARGIN).as_secs();

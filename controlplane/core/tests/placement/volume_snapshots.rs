@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use roadstead_core::Command;
 use roadstead_core::health::Health;
 use roadstead_core::state::sealed::Sealed;
 use roadstead_core::state::sealed::rotation::RotationStep;
 use roadstead_core::state::volume::{Cause, VolumeChange};
+use roadstead_core::{Command, recovery};
 
 use crate::fleet::Fleet;
 use crate::volume_fleet::{MOUNTS, assert_rejected, data};
@@ -33,16 +33,39 @@ fn a_new_volume_is_snapshotted_to_another_host_after_a_minute_and_then_hourly() 
 }
 
 #[test]
-fn snapshots_begin_when_a_second_host_joins() {
+fn a_single_host_keeps_local_snapshots_until_a_second_host_joins() {
     let mut fleet = Fleet::of_peers(&["a"]);
     fleet.create_writer("db", &["data"], &[], |_| {});
     fleet.skip_seconds(3600);
-    assert!(fleet.schedule_jobs().is_empty());
+    fleet.run_jobs_for(1);
+    assert_eq!(stores(&fleet), ["host a"]);
     fleet.assert_data_health(Health::Healthy, "Add a host");
     assert!(fleet.planner().snapshot(&data()).unwrap().warnings[0].contains("own host"));
+
     fleet.join_peer("b");
+    fleet.skip_seconds(60);
     fleet.run_jobs_for(1);
-    assert_eq!(stores(&fleet), ["host b"]);
+    assert_eq!(stores(&fleet), ["host b", "host a"]);
+}
+
+#[test]
+fn the_state_is_backed_up_to_other_hosts_after_a_first_snapshot_but_not_after_later_ones() {
+    let mut fleet = Fleet::with_database(&[]);
+    let hosts = recovery::hosts(&fleet.state, &|host| host.host_name == "a");
+    assert_eq!(
+        Vec::from_iter(hosts.iter().map(|host| host.host_name.as_str())),
+        ["b", "c"]
+    );
+
+    let mut fingerprints = vec![recovery::fingerprint(&fleet.state, &[])];
+    for count in [1, 2] {
+        fleet.skip_seconds(3600);
+        fleet.run_jobs_for(1);
+        assert_eq!(stores(&fleet).len(), count);
+        fingerprints.push(recovery::fingerprint(&fleet.state, &[]));
+    }
+    assert_ne!(fingerprints[0], fingerprints[1]);
+    assert_eq!(fingerprints[1], fingerprints[2]);
 }
 
 #[test]

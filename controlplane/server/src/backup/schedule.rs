@@ -4,7 +4,7 @@ use std::error::Error;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use roadstead_backup::{Key, Writer};
 use roadstead_client::{durable, with_causes};
@@ -22,17 +22,17 @@ use crate::jobs::{Job, JobError};
 use crate::store::document;
 use crate::{clock, disk};
 
-/// Document name of the only schedule.
+/// Document name of the user's schedule.
 pub(crate) const NAME: &str = "backup-schedule";
 const SCHEDULE_POLL_INTERVAL: Duration = Duration::from_secs(1);
-const EXTENSION: &str = ".tar.age";
+pub(super) const EXTENSION: &str = ".tar.age";
 const DRAFT: &str = ".tar.new";
 
-type Failure = Box<dyn Error + Send + Sync>;
+pub(super) type Failure = Box<dyn Error + Send + Sync>;
 
-/// Returns the schedule, if there is one.
-pub(crate) fn described(state: &ClusterState) -> Option<wire::BackupSchedule> {
-    let schedule: Schedule = document::find(state, NAME).ok()??;
+/// Returns the schedule with this document name, if there is one.
+pub(crate) fn described(state: &ClusterState, name: &str) -> Option<wire::BackupSchedule> {
+    let schedule: Schedule = document::find(state, name).ok()??;
     // The outcome of a backup by version 0.3.0 repeats the bucket's URL.
     let public = |text: &str| match &schedule.destination {
         Destination::Folder(_) => text.to_owned(),
@@ -135,21 +135,12 @@ async fn write(
     } else {
         u32::MAX
     };
-    // Control planes that share a destination must not delete each other's backups.
-    let prefix = format!("roadstead-{:.8}-", state.identity.control_plane_id);
-    let time = humantime::format_rfc3339_seconds(clock::system_time())
-        .to_string()
-        .replace(['-', ':'], "");
-    let name = format!("{prefix}{time}{EXTENSION}");
+    let prefix = prefix(state);
+    let name = file_name(state, clock::system_time());
     match &schedule.destination {
         Destination::Folder(folder) => {
             write_file(sources, schedule, left_out, folder.join(&name)).await?;
-            let names = fs::read_dir(folder)?
-                .flatten()
-                .filter_map(|entry| entry.file_name().into_string().ok());
-            for old in surplus(names.collect(), &prefix, keep) {
-                fs::remove_file(folder.join(old))?;
-            }
+            prune(folder, &prefix, keep)?;
             Ok(format!(
                 "{} on server {}",
                 folder.join(name).display(),
@@ -181,6 +172,28 @@ async fn write(
     }
 }
 
+/// Control planes that share a destination must not delete each other's backups.
+pub(super) fn prefix(state: &ClusterState) -> String {
+    format!("roadstead-{:.8}-", state.identity.control_plane_id)
+}
+
+pub(super) fn file_name(state: &ClusterState, time: SystemTime) -> String {
+    let time = humantime::format_rfc3339_seconds(time)
+        .to_string()
+        .replace(['-', ':'], "");
+    format!("{}{time}{EXTENSION}", prefix(state))
+}
+
+/// Deletes all but the newest `keep` backups whose names start with `prefix`.
+pub(super) fn prune(folder: &Path, prefix: &str, keep: u32) -> io::Result<()> {
+    let names = fs::read_dir(folder)?
+        .flatten()
+        .filter_map(|entry| entry.file_name().into_string().ok());
+    surplus(names.collect(), prefix, keep)
+        .iter()
+        .try_for_each(|old| fs::remove_file(folder.join(old)))
+}
+
 pub(crate) async fn bucket(
     sources: &Sources,
     state: &ClusterState,
@@ -198,7 +211,7 @@ pub(crate) async fn bucket(
     })?)
 }
 
-async fn write_file(
+pub(super) async fn write_file(
     sources: &Sources,
     schedule: &Schedule,
     left_out: &[VolumeId],

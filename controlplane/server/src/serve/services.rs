@@ -83,7 +83,12 @@ const LEADER_JOBS: &[JobGroup] = &[
     |api, _| project::removal::jobs(api),
     |api, _| vec![cloudformation::runner::job(api), staging::expiry(api)],
     |api, _| vec![patching::runner::job(api)],
-    |api, _| vec![backup::schedule::job(api.backup_sources())],
+    |api, _| {
+        vec![
+            backup::schedule::job(api.backup_sources()),
+            backup::recovery_key::job(api.backup_sources(), Arc::clone(&api.services.hosts)),
+        ]
+    },
     |api, term| {
         vec![
             acme::Orders::job(api, &api.services.sealing, term),

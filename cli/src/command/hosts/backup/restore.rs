@@ -75,7 +75,9 @@ pub(crate) struct Restore {
 
 impl Restore {
     fn open(&self) -> Result<Opened, Error> {
-        Opened::new(&self.file.clone().unwrap_or_default(), || self.key.read())
+        Opened::new(&self.file.clone().unwrap_or_default(), || {
+            self.key.read_private()
+        })
     }
 }
 

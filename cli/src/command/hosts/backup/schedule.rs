@@ -22,6 +22,8 @@ pub(crate) struct Args {
     /// Directory on the servers, or an S3 bucket as `https://HOST/BUCKET`.
     ///
     /// The current leader writes each backup, so a directory should be on a mount that all servers share.
+    ///
+    /// `hosts` changes the recovery key's backups instead, and makes the given key the recovery key.
     #[arg(long, value_name = "PLACE", required_unless_present = "off")]
     to: Option<String>,
     /// Time between backups.
@@ -42,7 +44,7 @@ pub(crate) struct Args {
     key: KeyArgs,
     #[command(flatten)]
     content: Content,
-    /// Turn off scheduled backups, and keep the existing ones.
+    /// Turn off scheduled backups, and keep the existing ones. The recovery key's backups continue.
     #[arg(long, conflicts_with = "to")]
     off: bool,
 }

@@ -54,7 +54,7 @@ pub(super) async fn run(args: &Args, connection: &Connection) -> Result<(), Erro
         issuer,
         timeout_seconds: options.timeout,
     };
-    installer.run(&hosts).await?;
+    installer.run(&hosts, &mut None).await?;
     show(
         &hosts,
         connection.format,

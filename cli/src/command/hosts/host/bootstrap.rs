@@ -1,5 +1,6 @@
 //! `ctl cluster bootstrap`
 
+use roadstead_base::backup_file::RecoveryKey;
 use roadstead_base::context::{self, ContextFile, Environment, Globals};
 use roadstead_base::error::Error;
 
@@ -96,7 +97,17 @@ pub(crate) async fn run(
         issuer,
         timeout_seconds: options.timeout,
     };
-    installer.run(&hosts).await?;
+    let mut recovery_key = None;
+    let installed = installer.run(&hosts, &mut recovery_key).await;
+    match recovery_key {
+        Some(key) => eprintln!("{}\n", RecoveryKey::notice(&key)),
+        None if installed.is_ok() => eprintln!(
+            "The cluster existed already. If you do not have its recovery key, `ctl backup key` creates a new one.\n"
+        ),
+        None => {}
+    }
+    installed?;
+
     let Some(login) = login else {
         return show(
             &hosts,

@@ -1,6 +1,7 @@
 //! Uploads `packaging/provision.sh`, the units and the binary to each host, and runs the script there.
 
 use ring::digest::{SHA256, digest};
+use roadstead_base::backup_file::RecoveryKey;
 use roadstead_base::error::Error;
 use roadstead_client::join::Token;
 
@@ -38,7 +39,13 @@ pub(super) struct Installer<'a> {
 
 impl Installer<'_> {
     /// Installs one host at a time, because raft adds one server at a time.
-    pub(super) async fn run(&self, hosts: &[Host]) -> Result<(), Error> {
+    ///
+    /// A new control plane prints its recovery key, which is put in `recovery_key` even if a later step fails.
+    pub(super) async fn run(
+        &self,
+        hosts: &[Host],
+        recovery_key: &mut Option<String>,
+    ) -> Result<(), Error> {
         for (index, host) in hosts.iter().enumerate() {
             eprintln!(
                 "\n[{}/{}] {} ({})",
@@ -47,18 +54,20 @@ impl Installer<'_> {
                 host.ssh.destination,
                 host.address
             );
-            Box::pin(self.install(host)).await.map_err(|error| {
-                let error = roadstead_client::with_causes(&error);
-                Error::InvalidInput(host.message(&format!(
-                    "{error}\nhint: fix the cause, then run the same command again to continue"
-                )))
-            })?;
+            Box::pin(self.install(host, recovery_key))
+                .await
+                .map_err(|error| {
+                    let error = roadstead_client::with_causes(&error);
+                    Error::InvalidInput(host.message(&format!(
+                        "{error}\nhint: fix the cause, then run the same command again to continue"
+                    )))
+                })?;
         }
         eprintln!();
         Ok(())
     }
 
-    async fn install(&self, host: &Host) -> Result<(), Error> {
+    async fn install(&self, host: &Host, recovery_key: &mut Option<String>) -> Result<(), Error> {
         self.upload(host).await?;
         // Standard input carries one token, so each role is a separate run.
         for (index, role) in host.roles.iter().copied().enumerate() {
@@ -76,10 +85,11 @@ impl Installer<'_> {
                 None
             };
             let input = token.as_ref().map_or_else(String::new, Token::to_string);
-            let outcome = host
-                .ssh
-                .run(&call, &[input.as_bytes()], &mut show_progress)
-                .await;
+            let mut on_line = |line: &str| match line.trim() {
+                key if key.starts_with(RecoveryKey::PREFIX) => *recovery_key = Some(key.to_owned()),
+                _ => show_progress(line),
+            };
+            let outcome = host.ssh.run(&call, &[input.as_bytes()], &mut on_line).await;
             if let Some(token) = &token {
                 self.issuer.delete(token).await;
             }

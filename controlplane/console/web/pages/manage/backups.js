@@ -65,8 +65,7 @@ const TURN_OFF = destructive({
 
 /** @param {BackupSchedule} [schedule] */
 function status(schedule) {
-  if (!schedule)
-    return note("degraded", "Backups are not scheduled. If you lose all servers, you lose the cluster's configuration and secrets.");
+  if (!schedule) return note("changing", "Backups are not scheduled. A schedule can add a bucket, volumes, images and logs.");
   const { trouble, lastBackupAt, everySeconds } = schedule;
   if (trouble) return note("down", `The last backup failed: ${trouble}`);
   if (!lastBackupAt) return note("changing", "Waiting for the first backup.");
@@ -89,8 +88,16 @@ function details({ backupSchedule: schedule }) {
   `;
 }
 
+/** @param {{recovery?: {schedule?: BackupSchedule, lacksKey?: boolean, risk?: string}}} controlPlane */
+function recoveryKey({ recovery }) {
+  if (recovery?.lacksKey) return note("degraded", "The cluster has no recovery key. Run ctl backup key.");
+  if (recovery?.risk) return note("degraded", recovery.risk);
+  return recovery?.schedule?.lastBackup && html`<${Facts} of=${{ "Newest copies": recovery.schedule.lastBackup }} />`;
+}
+
 export const Backups = () => html`
   <${Page} title="Backups">
+    <${Section} title="Recovery key"><${Loaded} result=${useResource("DescribeControlPlane")}>${recoveryKey}<//><//>
     <${Section} title="Schedule"><${Loaded} result=${useResource("DescribeControlPlane")}>${details}<//><//>
     <${Section} title="Download and verify a backup">
       <${Command} text=${"ctl backup FILE --key-file KEY\nctl backup verify FILE --key-file KEY"} />

@@ -1,4 +1,4 @@
-//! The schedule of automatic backups.
+//! The schedules of automatic backups: one that a user sets, and one for the recovery key.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -25,6 +25,9 @@ pub struct Schedule {
     pub last: Option<(Timestamp, String)>,
     /// Time and reason of a later failed attempt, or a description of the latest backup's missing parts.
     pub failure: Option<(Timestamp, String)>,
+    /// The other hosts that have the latest backup. Only the recovery key's schedule has any, and older servers never rewrite it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hosts: Vec<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -37,7 +40,7 @@ pub enum Destination {
     },
 }
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum ScheduleKey {
     Recipient(String),
     Passphrase(Sealed),

@@ -14,7 +14,7 @@ use tonic::Status;
 
 use crate::api::{Api, operations};
 use crate::backup::schedule::{self, NAME};
-use crate::backup::{expected_gaps, server_locations};
+use crate::backup::{expected_gaps, recovery_key, server_locations};
 use crate::convert::given;
 use crate::error::ApiError;
 use crate::store::document;
@@ -38,12 +38,16 @@ async fn put_schedule(
     api: &Api,
     request: wire::PutBackupScheduleRequest,
 ) -> Result<wire::BackupSchedule, ApiError> {
+    if request.destination() == recovery_key::DESTINATION {
+        return set_recovery_key(api, &request).await;
+    }
+
     let wanted = match request.every_seconds {
         Some(seconds) => Some(checked(api, Duration::from_secs(seconds), &request).await?),
         None => None,
     };
     let state = document::change(api, NAME, |_, _| Ok(wanted.clone())).await?;
-    let Some(mut described) = schedule::described(&state) else {
+    let Some(mut described) = schedule::described(&state, NAME) else {
         return Ok(wire::BackupSchedule::default());
     };
     let servers = server_locations(&api.backup_sources());
@@ -52,18 +56,49 @@ async fn put_schedule(
     Ok(described)
 }
 
+async fn set_recovery_key(
+    api: &Api,
+    request: &wire::PutBackupScheduleRequest,
+) -> Result<wire::BackupSchedule, ApiError> {
+    let content = request.content.unwrap_or_default();
+    let has_content = content.logs() || content.registry() || content.volumes();
+    let has_bucket = request.bucket_region.is_some() || request.bucket_secret.is_some();
+    if has_content || has_bucket || Key::recipient(request.recipient()).is_none() {
+        return Err(Rejection::invalid(
+            "Backups to hosts contain only the cluster's state, use no bucket, and need a recipient that begins with age1.",
+        )
+        .into());
+    }
+
+    let every = Duration::from_secs(request.every_seconds());
+    let keep = request.keep.unwrap_or(recovery_key::KEEP);
+    check_retention(every, keep)?;
+    let wanted = Schedule {
+        every,
+        keep,
+        ..recovery_key::new_schedule(request.recipient().to_owned())
+    };
+    let state = document::change(api, recovery_key::NAME, |_, _| Ok(Some(wanted.clone()))).await?;
+    let status = recovery_key::status(&state, &api.services.config, api.node.members().len());
+    Ok(status.schedule.unwrap_or_default())
+}
+
+fn check_retention(every: Duration, keep: u32) -> Result<(), Rejection> {
+    if every.is_zero() || !(1..=MAX_KEPT).contains(&keep) {
+        return Err(Rejection::invalid(format!(
+            "The backup interval must be at least 1 second, and the number of backups to keep must be 1 to {MAX_KEPT}."
+        )));
+    }
+    Ok(())
+}
+
 async fn checked(
     api: &Api,
     every: Duration,
     request: &wire::PutBackupScheduleRequest,
 ) -> Result<Schedule, ApiError> {
     let keep = request.keep.unwrap_or(DEFAULT_KEEP);
-    if every.is_zero() || !(1..=MAX_KEPT).contains(&keep) {
-        return Err(Rejection::invalid(format!(
-            "The backup interval must be at least 1 second, and the number of backups to keep must be 1 to {MAX_KEPT}."
-        ))
-        .into());
-    }
+    check_retention(every, keep)?;
     let key = match (&request.recipient, &request.passphrase) {
         (Some(text), _) if Key::recipient(text).is_some() => ScheduleKey::Recipient(text.clone()),
         (None, Some(text)) if !text.is_empty() => {
@@ -87,6 +122,7 @@ async fn checked(
         key,
         last: None,
         failure: None,
+        hosts: Vec::new(),
     })
 }
 

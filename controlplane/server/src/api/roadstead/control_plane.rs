@@ -10,7 +10,7 @@ use tonic::Status;
 use super::drill;
 use crate::api::aws::elb::report;
 use crate::api::{Api, operations};
-use crate::backup::schedule;
+use crate::backup::{recovery_key, schedule};
 use crate::raft::Member;
 
 operations! {
@@ -29,6 +29,7 @@ pub(super) async fn describe(
     // Only the leader receives load balancer reports.
     let reports = report::newest(&api.node, &api.services.leader_terms).await;
     let load_balancers = reports.iter().map(describe_node).collect();
+    let recovery = recovery_key::status(&state, &api.services.config, members.len());
     Ok(DescribeControlPlaneResponse {
         members: members.map(describe_member).collect(),
         term: i64::try_from(term).ok(),
@@ -45,7 +46,8 @@ pub(super) async fn describe(
             .collect(),
         load_balancers,
         drills: drill::newest(&state),
-        backup_schedule: schedule::described(&state),
+        backup_schedule: schedule::described(&state, schedule::NAME),
+        recovery: Some(recovery),
         restore: api.services.resumption.status(&state, &api.services.config),
         aws: Some(AwsEndpoint {
             url: api.services.registry.listening.get().map(|address| {

@@ -41,8 +41,8 @@ async fn give_order(api: &Api, order: Order) -> Result<Answer, Status> {
     hosts.leading()?;
     let kind = order
         .kind
-        // Only a run of `ctl host patch` sends this one, after its checks.
-        .filter(|kind| !matches!(kind, Kind::RunHostCommand(_)))
+        // Only the leader's own jobs send these.
+        .filter(|kind| !matches!(kind, Kind::RunHostCommand(_) | Kind::StoreBackup(_)))
         .ok_or_else(|| Status::invalid_argument("this server does not support that command"))?;
     let stops_role = matches!(
         kind,

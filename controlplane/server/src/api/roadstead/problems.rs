@@ -24,6 +24,7 @@ use crate::access::aws_roles;
 use crate::api::table::prelude::{Global, InCluster, Viewer, on, read};
 use crate::api::table::{Check, Request, Requirement, Spec};
 use crate::api::{Api, operations};
+use crate::backup::recovery_key;
 use crate::blocking::blocking;
 use crate::clock;
 use crate::convert::name;
@@ -265,6 +266,10 @@ async fn observe_servers(api: &Api, observed: &mut HealthObservations) -> Result
     observed.load_balancers = nodes
         .map(|node| (node.id().to_owned(), node.trouble.or(node.warning)))
         .collect();
+    if status.recovery.is_some_and(|recovery| recovery.lacks_key()) {
+        let problem = recovery_key::MISSING.to_owned();
+        observed.problems.insert("recovery key", vec![problem]);
+    }
     observed.problems.extend([
         ("task network", status.network_problems),
         ("registry", status.registry_problems),

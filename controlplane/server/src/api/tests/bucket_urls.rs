@@ -98,6 +98,7 @@ async fn a_stored_password_is_not_shown() {
     assert_eq!(written_back, stored);
 
     let backups = Schedule {
+        hosts: Vec::new(),
         every: Duration::from_hours(1),
         destination: Destination::Bucket {
             url: stored.url,
@@ -116,7 +117,7 @@ async fn a_stored_password_is_not_shown() {
         Ok(Some(backups.clone()))
     });
     let state = written.await.unwrap();
-    let text = format!("{:?}", schedule::described(&state).unwrap());
+    let text = format!("{:?}", schedule::described(&state, schedule::NAME).unwrap());
     assert!(
         text.contains(PUBLIC_URL) && !text.contains("hunter2"),
         "{text}"

@@ -225,27 +225,41 @@ fn of_control_plane(findings: &mut Findings, status: &DescribeControlPlaneRespon
             "Run `ctl registry describe` for details.",
         );
     }
-    match &status.backup_schedule {
-        None => findings.add(
+    of_backups(findings, status, now);
+}
+
+fn of_backups(findings: &mut Findings, status: &DescribeControlPlaneResponse, now: f64) {
+    let recovery = status.recovery.clone().unwrap_or_default();
+    if recovery.lacks_key() {
+        findings.add(
+            Severity::Problem,
+            "backups",
+            "there is no recovery key, so the state is not backed up to other hosts",
+            "Run `ctl backup key`.",
+        );
+    }
+    if let Some(risk) = &recovery.risk {
+        findings.add(
             Severity::Warning,
             "backups",
-            "no backups are scheduled",
-            "Run `ctl backup schedule`.",
-        ),
-        Some(schedule) => {
-            let every = Duration::from_secs(schedule.every_seconds()).as_secs_f64();
-            let late = schedule
-                .last_backup_at
-                .filter(|at| now - at > 2.0 * every + 3600.0);
-            let late = late.map(|at| format!("the last backup was at {}", time(Some(at))));
-            if let Some(trouble) = schedule.trouble.clone().or(late) {
-                findings.add(
-                    Severity::Problem,
-                    "backups",
-                    &trouble,
-                    "Fix the cause, or change the destination with `ctl backup schedule`. If a volume's host is lost, run `ctl restore --volumes`.",
-                );
-            }
+            risk,
+            "Add a host with `ctl host add`, or use a bucket with `ctl backup schedule` and `ctl volume bucket`.",
+        );
+    }
+
+    for schedule in status.backup_schedule.iter().chain(&recovery.schedule) {
+        let every = Duration::from_secs(schedule.every_seconds()).as_secs_f64();
+        let late = schedule
+            .last_backup_at
+            .filter(|at| now - at > 2.0 * every + 3600.0);
+        let late = late.map(|at| format!("the last backup was at {}", time(Some(at))));
+        if let Some(trouble) = schedule.trouble.clone().or(late) {
+            findings.add(
+                Severity::Problem,
+                "backups",
+                &trouble,
+                "Fix the cause, or change the destination with `ctl backup schedule`. If a volume's host is lost, run `ctl restore --volumes`.",
+            );
         }
     }
 }
@@ -366,7 +380,7 @@ fn time(seconds: Option<f64>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use roadstead_proto::console::BackupSchedule;
+    use roadstead_proto::console::{BackupSchedule, RecoveryStatus};
 
     use super::*;
 
@@ -419,7 +433,10 @@ mod tests {
             ..Default::default()
         };
         let status = DescribeControlPlaneResponse {
-            backup_schedule: None,
+            recovery: Some(RecoveryStatus {
+                lacks_key: Some(true),
+                ..Default::default()
+            }),
             ..status
         };
         let found = of(&status, &[sound, sick], false, 0.0);
