@@ -3,7 +3,7 @@
 //! A login in progress travels encrypted in the `state` parameter, and a session in cookies, so any node can serve any step. A node
 //! remembers only its recent token refreshes.
 
-mod cookies;
+pub(crate) mod cookies;
 mod identity;
 mod provider;
 mod refresh;

@@ -9,7 +9,7 @@
 //!                                    └─ another target ┘
 //! ```
 //!
-//! Routing starts with the listener's web ACL. A rule's login and rewrite run in `filter`, before its action.
+//! Routing starts with the listener's web ACL. A rule's login, password cookie and rewrite run in `filter`, before its action.
 //!
 //! If no target is available and the target group allows queueing, the request waits in "route and pick".
 //! `Forward::choose` in `routing.rs` splits requests between target groups by weight. During a rollout, `versions` chooses
@@ -358,8 +358,15 @@ async fn forward(
         let Picked { ticket, sticky } = match picked? {
             Step::Send(picked) => picked,
             Step::Filter(priority, filters) => {
-                let filtered =
-                    Box::pin(filter::run(&filters, priority, &head, new_cookies)).await?;
+                let is_https = responder.client.scheme == "https";
+                let filtered = Box::pin(filter::run(
+                    &filters,
+                    priority,
+                    &head,
+                    is_https,
+                    new_cookies,
+                ))
+                .await?;
                 attempts.replace_head(filtered_head.get_or_init(|| filtered));
                 search.passed_filters = Some(filters);
                 continue;

@@ -10,6 +10,7 @@ mod fuzz;
 mod path;
 mod pattern;
 mod redirect;
+mod secret;
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -20,12 +21,13 @@ use http::{HeaderMap, HeaderValue, StatusCode};
 
 use crate::balance::drawn;
 
-pub(crate) use condition::{Condition, QueryParameter, SecretDigest};
+pub(crate) use condition::{Condition, QueryParameter};
 pub(crate) use filters::{Case, Filters, Rewrite, regex};
 use path::Reading;
 pub(crate) use path::{PathPattern, Readings, percent_decoded, without_dots};
 pub(crate) use pattern::Pattern;
 pub(crate) use redirect::Redirect;
+pub(crate) use secret::Password;
 
 /// The request attributes that rules match on.
 #[derive(Debug, Clone)]

@@ -52,7 +52,7 @@ impl Cipher {
 }
 
 /// Returns each `name=value` as bytes, because an application's cookies may not be text.
-fn pairs(headers: &HeaderMap) -> impl Iterator<Item = &[u8]> {
+pub(crate) fn pairs(headers: &HeaderMap) -> impl Iterator<Item = &[u8]> {
     headers
         .get_all(COOKIE)
         .iter()
@@ -82,9 +82,13 @@ pub(super) fn joined(headers: &HeaderMap, name: &str) -> String {
 
 pub(super) fn remove(headers: &mut HeaderMap, name: &str) {
     let shards = shard_names(name);
-    let others = Vec::from_iter(
-        pairs(headers).filter(|pair| shards.iter().all(|shard| value(pair, shard).is_none())),
-    );
+    retain(headers, |pair| {
+        shards.iter().all(|shard| value(pair, shard).is_none())
+    });
+}
+
+pub(crate) fn retain(headers: &mut HeaderMap, keeps: impl Fn(&[u8]) -> bool) {
+    let others = Vec::from_iter(pairs(headers).filter(|pair| keeps(pair)));
     match HeaderValue::from_bytes(&others.join(&b"; "[..])) {
         Ok(line) if !line.is_empty() => headers.insert(COOKIE, line),
         _ => headers.remove(COOKIE),

@@ -1,4 +1,4 @@
-//! Runs a rule's login and rewrites on a copy of the request head. Rules keep matching the original.
+//! Runs a rule's login, password and rewrites on a copy of the request head. Rules keep matching the original.
 
 use http::header::{CACHE_CONTROL, HOST, SET_COOKIE};
 use http::uri::{Authority, PathAndQuery};
@@ -7,7 +7,7 @@ use roadstead_http1::{Headers, hop};
 use tracing::warn;
 
 use super::refusal::Refusal;
-use super::{LocalResponse, stickiness};
+use super::{LocalResponse, headers, stickiness};
 use crate::login::{CALLBACK_PATH, LoginError, is_identity_header};
 use crate::routing::{self, Filters, RequestAttributes, Rewrite, Rule};
 
@@ -31,6 +31,7 @@ pub(super) async fn run(
     filters: &Filters,
     priority: u32,
     original: &request::Parts,
+    is_https: bool,
     new_cookies: &mut Vec<String>,
 ) -> Result<Box<request::Parts>, LocalResponse> {
     let mut head = Box::new(original.clone());
@@ -66,6 +67,15 @@ pub(super) async fn run(
             }
         }
     }
+
+    let (host, passwords) = (headers::host(original), filters.passwords.iter());
+    new_cookies.extend(
+        passwords.filter_map(|password| password.new_cookie(host, &original.headers, is_https)),
+    );
+    for password in &*filters.removed_passwords {
+        password.remove(&mut head.headers);
+    }
+
     if let Some(rewrite) = &filters.host_rewrite {
         rewrite_host(&mut head, rewrite).ok_or(Refusal::InvalidRewrite)?;
     }
@@ -75,7 +85,7 @@ pub(super) async fn run(
     Ok(head)
 }
 
-/// Adds the cookies of a refreshed session to a response, unless the application logs the user out with that response.
+/// Adds the cookies of a password or a refreshed session to a response, unless the application logs the user out with that response.
 #[cold]
 pub(super) fn set_session(headers: &mut Headers, cookies: Vec<String>) {
     let mut pairs = cookies.iter().filter_map(|cookie| cookie.split_once('='));

@@ -91,7 +91,7 @@ pub(super) fn join_cookies(head: &mut request::Parts) {
 }
 
 /// Returns the host name of a request in origin form, without its port.
-fn host(head: &request::Parts) -> &str {
+pub(super) fn host(head: &request::Parts) -> &str {
     // HTTP/1.1 clients send it first, which saves a lookup by hash.
     let host = match head.headers.iter().next() {
         Some((name, value)) if name == HOST => Some(value),

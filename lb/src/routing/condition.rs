@@ -1,15 +1,13 @@
 //! Rule conditions.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use http::HeaderName;
 use ipnet::IpNet;
 use regex_lite::Regex;
-use ring::digest::{SHA256, digest};
 
 use super::RequestAttributes;
 use super::path::{PathPattern, Reading};
 use super::pattern::Pattern;
+use super::secret::{Password, has_digest};
 
 /// A condition, which matches if any of its values does.
 #[derive(Debug, Clone)]
@@ -17,40 +15,15 @@ pub(crate) enum Condition {
     Host(Vec<Pattern>),
     Path(Vec<PathPattern>),
     Header(HeaderName, Vec<Pattern>),
-    SecretHeader(HeaderName, SecretDigest),
+    /// With the SHA-256 digest of the value.
+    SecretHeader(HeaderName, Vec<u8>),
+    Password(Password),
     Method(Vec<String>),
     Query(Vec<QueryParameter>),
     Source(Vec<IpNet>),
     HostRegex(Vec<Regex>),
     PathRegex(Vec<Regex>),
     HeaderRegex(HeaderName, Vec<Regex>),
-}
-
-/// The SHA-256 digest of a secret. Comparing digests reveals nothing about the secret through timing.
-#[derive(Debug, Clone)]
-pub(crate) struct SecretDigest {
-    pub(crate) digest: Vec<u8>,
-    /// The secret is the password in HTTP Basic credentials, with any user name.
-    pub(crate) is_password: bool,
-}
-
-impl SecretDigest {
-    fn matches(&self, value: &[u8]) -> bool {
-        let has_digest = |secret: &[u8]| digest(&SHA256, secret).as_ref() == self.digest;
-        if !self.is_password {
-            return has_digest(value);
-        }
-
-        let credentials = value
-            .split_at_checked("Basic ".len())
-            .filter(|(scheme, _)| scheme.eq_ignore_ascii_case(b"Basic "))
-            .and_then(|(_, encoded)| STANDARD.decode(encoded.trim_ascii()).ok());
-        credentials.is_some_and(|text| {
-            text.splitn(2, |byte| *byte == b':')
-                .nth(1)
-                .is_some_and(has_digest)
-        })
-    }
 }
 
 /// A parameter of the query; without a key, any parameter may match.
@@ -79,11 +52,12 @@ impl Condition {
                 }
                 values.any(|value| any(patterns, value.as_bytes()))
             }
-            Self::SecretHeader(name, secret) => asked
+            Self::SecretHeader(name, digest) => asked
                 .headers
                 .get_all(name)
                 .iter()
-                .any(|value| secret.matches(value.as_bytes())),
+                .any(|value| has_digest(value.as_bytes(), digest)),
+            Self::Password(password) => password.admits(asked.host, asked.headers),
             Self::Method(methods) => methods.iter().any(|method| method == asked.method),
             Self::Query(wanted) => {
                 let query = asked.query.unwrap_or_default();

@@ -1,10 +1,12 @@
-//! The steps that a rule runs before its action: a login, and rewrites of the host and the URL.
+//! The steps that a rule runs before its action: a login, the exchange of a password for a cookie, and rewrites of the host and the URL.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use regex_lite::{Regex, RegexBuilder};
 use roadstead_proto::lb;
 
+use super::Password;
 use crate::login::Login;
 
 #[derive(Debug, PartialEq)]
@@ -12,6 +14,10 @@ pub(crate) struct Filters {
     /// Set on every rule of a listener that has a login, so that an open rule cannot carry a forged identity to the same targets.
     pub(crate) removes_identity: bool,
     pub(crate) login: Option<Login>,
+    /// The passwords that the rule requires.
+    pub(crate) passwords: Vec<Password>,
+    /// The passwords of all rules of the listener. A browser also sends them to the open paths of a host.
+    pub(crate) removed_passwords: Arc<[Password]>,
     pub(crate) host_rewrite: Option<Rewrite>,
     pub(crate) url_rewrite: Option<Rewrite>,
 }

@@ -13,8 +13,8 @@ use super::TableError;
 use crate::login::Login;
 use crate::protocol::Transport;
 use crate::routing::{
-    Action, Case, Condition, Filters, FixedResponse, Forward, PathPattern, Pattern, QueryParameter,
-    Redirect, Rewrite, Rule, SecretDigest, Weighted, regex, without_root,
+    Action, Case, Condition, Filters, FixedResponse, Forward, Password, PathPattern, Pattern,
+    QueryParameter, Redirect, Rewrite, Rule, Weighted, regex, without_root,
 };
 
 /// Reads the rules of a listener. The target groups that they name must be among `groups`.
@@ -29,9 +29,19 @@ pub(super) fn read_all(
         &listener.extended_rules
     };
     let has_login = rules.iter().any(|rule| rule.login.is_some());
+    let mut all_passwords = Vec::new();
+    for password in rules.iter().flat_map(passwords) {
+        if !all_passwords.contains(&password) {
+            all_passwords.push(password);
+        }
+    }
+    let all_passwords = Arc::<[Password]>::from(all_passwords);
+
     let read = |rule: &lb::Rule| {
         let filters = Filters {
             removes_identity: has_login,
+            passwords: passwords(rule).collect(),
+            removed_passwords: Arc::clone(&all_passwords),
             login: rule
                 .login
                 .as_ref()
@@ -41,7 +51,10 @@ pub(super) fn read_all(
             host_rewrite: read_rewrite(name, rule.host_rewrite.as_ref(), Case::Insensitive)?,
             url_rewrite: read_rewrite(name, rule.url_rewrite.as_ref(), Case::Sensitive)?,
         };
-        let has_filters = has_login || rule.host_rewrite.is_some() || rule.url_rewrite.is_some();
+        let has_filters = has_login
+            || !all_passwords.is_empty()
+            || rule.host_rewrite.is_some()
+            || rule.url_rewrite.is_some();
         Ok(Rule {
             priority: rule.priority,
             conditions: read_conditions(name, rule)?,
@@ -50,6 +63,18 @@ pub(super) fn read_all(
         })
     };
     rules.iter().map(read).collect()
+}
+
+/// `read_conditions` rejects an invalid header name. A password without a digest admits no request.
+fn passwords(rule: &lb::Rule) -> impl Iterator<Item = Password> {
+    let headers = rule.http_headers.iter();
+    let headers = headers.filter(|header| header.is_password && !header.secret_digest.is_empty());
+    headers.filter_map(|header| {
+        Some(Password {
+            header: header.name.parse().ok()?,
+            digest: header.secret_digest.clone(),
+        })
+    })
 }
 
 fn read_rewrite(
@@ -134,15 +159,13 @@ fn read_conditions(listener: &str, rule: &lb::Rule) -> Result<Vec<Condition>, Ta
         let name = name.map_err(|_| unfit(listener, "the name of a header", &header.name))?;
         conditions.push(if header.secret_digest.is_empty() {
             Condition::Header(name, folding(&header.patterns))
+        } else if header.is_password {
+            Condition::Password(Password {
+                header: name,
+                digest: header.secret_digest.clone(),
+            })
         } else {
-            let (digest, is_password) = (header.secret_digest.clone(), header.is_password);
-            Condition::SecretHeader(
-                name,
-                SecretDigest {
-                    digest,
-                    is_password,
-                },
-            )
+            Condition::SecretHeader(name, header.secret_digest.clone())
         });
     }
     for query in &rule.query_strings {

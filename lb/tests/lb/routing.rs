@@ -208,6 +208,67 @@ async fn a_secret_header_matches_only_its_exact_value() {
 }
 
 #[tokio::test]
+async fn after_the_password_a_cookie_admits_the_applications_own_token() {
+    let web = Backend::http(|request| async move {
+        let headers = ["authorization", "cookie"].map(|name| request.headers().get(name).cloned());
+        text(format!("{headers:?}"))
+    })
+    .await;
+    let mut lb = Lb::start(&[target("w", web.address)]).await;
+    let revision = lb.change(|table| {
+        let password = lb::HttpHeader {
+            name: "Authorization".to_owned(),
+            secret_digest: ring::digest::digest(&ring::digest::SHA256, b"open")
+                .as_ref()
+                .to_vec(),
+            is_password: true,
+            ..Default::default()
+        };
+        let challenge = lb::FixedResponse {
+            status_code: 401,
+            ..Default::default()
+        };
+        table.listeners[0].rules = vec![
+            lb::Rule {
+                http_headers: vec![password],
+                ..rule(&[], &[], &[("web", 1)])
+            },
+            lb::Rule {
+                fixed_response: Some(challenge),
+                ..rule(&[], &[], &[])
+            },
+        ];
+    });
+    lb.until(|report| report.table_revision == revision).await;
+
+    // The credentials are "me:open".
+    let mut connection = lb.connect().await;
+    connection
+        .send("GET / HTTP/1.1\r\nHost: h\r\nAuthorization: Basic bWU6b3Blbg==\r\n\r\n")
+        .await;
+    let answer = connection.answer().await;
+    assert_eq!(answer.text(), "[None, None]");
+    let (cookie, _) = answer
+        .header("set-cookie")
+        .unwrap()
+        .split_once(';')
+        .unwrap();
+
+    for (host, status) in [("h", 200), ("other", 401)] {
+        let head = format!("GET / HTTP/1.1\r\nHost: {host}\r\nAuthorization: Bearer a\r\n");
+        connection
+            .send(&format!("{head}Cookie: {cookie}; b=1\r\n\r\n"))
+            .await;
+        let answer = connection.answer().await;
+        assert_eq!((answer.status, answer.header("set-cookie")), (status, None));
+        assert_eq!(
+            answer.text() == r#"[Some("Bearer a"), Some("b=1")]"#,
+            status == 200
+        );
+    }
+}
+
+#[tokio::test]
 async fn a_rule_redirects_or_answers_without_any_target() {
     let mut lb = Lb::start(&[]).await;
     let revision = lb.change(|table| {
