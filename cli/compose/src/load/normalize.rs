@@ -13,6 +13,13 @@ use super::state::State;
 use super::syntax::{self, Syntax};
 use super::{EXTENSION, Object, merge, scalar, suggestion, variables};
 
+/// The ends of the paths of keys that restrict a route.
+const RESTRICTIONS: [&str; 4] = [
+    ".x-roadstead.allow",
+    ".x-roadstead.login",
+    ".x-roadstead.password",
+    ".x-roadstead.require_header",
+];
 /// Aliases can nest an extension's values more deeply than the YAML parser allows.
 const MAX_DEPTH: usize = 64;
 
@@ -262,6 +269,13 @@ impl Reader<'_> {
             };
             let (tag, value) = untag(value);
             let is_null = *value == Yaml::Null;
+            // A restriction whose entries are all commented out is empty. Omitting it would open the route.
+            if is_null
+                && tag != Some(MergeTag::Reset)
+                && RESTRICTIONS.iter().any(|end| path.ends_with(end))
+            {
+                object.insert(key.clone(), json!([]));
+            }
             // `command: null` restores the image's command.
             if tag.is_some() || (is_null && matches!(shape, Shape::Short(Syntax::Command, _))) {
                 resets.push(key.clone());
