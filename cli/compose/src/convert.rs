@@ -16,7 +16,7 @@ mod health;
 pub mod image_volumes;
 mod network;
 mod order;
-pub mod ports;
+mod ports;
 mod routes;
 pub mod secret_variables;
 mod storage;
@@ -27,6 +27,7 @@ use std::path::PathBuf;
 
 use roadstead_base::input::Problem;
 use roadstead_core::state::document::project::slug;
+use roadstead_project::site::ports::{set_drain_times, stable_hash};
 use serde_json::Value;
 
 use self::fields::Fields;
@@ -149,7 +150,11 @@ pub fn convert(document: &Value, context: &Context) -> Result<(Project, Notes), 
     for workload in workload::merge_sidecars(&scope, workloads) {
         workload.finish(&scope, &mut project);
     }
-    ports::set_drain_times(&mut project);
+    set_drain_times(
+        &mut project.target_groups,
+        &project.services,
+        &project.task_definitions,
+    );
     secret_variables::report_unused(&scope, &project);
     let notes = notes.into_inner();
     if notes.errors.is_empty() {
@@ -236,13 +241,6 @@ fn entries(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
 
 fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
-}
-
-/// FNV-1a. Stored names and addresses depend on it, so it must not change.
-pub fn stable_hash(text: &str) -> u32 {
-    text.bytes().fold(0x811c_9dc5, |sum, byte| {
-        (sum ^ u32::from(byte)).wrapping_mul(0x0100_0193)
-    })
 }
 
 #[cfg(test)]

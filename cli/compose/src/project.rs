@@ -4,19 +4,18 @@
 //! name, because most have no ARN yet.
 
 pub mod record;
-pub mod route;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use roadstead_client::proto::acm::RequestCertificateRequest;
 use roadstead_client::proto::console::{
-    ImageCopy, JobSpec, ProjectSite, ProjectSpec, PutScheduleRequest, WorkloadDependencies,
+    ImageCopy, JobSpec, ProjectSpec, PutScheduleRequest, WorkloadDependencies,
 };
 use roadstead_client::proto::ecs::{
     ContainerDefinition, CreateServiceRequest, RegisterTaskDefinitionRequest,
 };
 use roadstead_client::proto::elb::CreateTargetGroupRequest;
 use roadstead_core::state::release::configuration::Configuration;
+pub use roadstead_project::site::route;
 pub use roadstead_project::spec::{Job, Listener, LoadBalancer};
 
 #[derive(Debug, Default, Clone, PartialEq)]
@@ -55,10 +54,10 @@ pub struct Project {
     pub container_storage: BTreeMap<String, ContainerStorage>,
     pub routes: Vec<route::Route>,
     pub environment: route::Environment,
-    /// The main host name, once the routes have become listeners.
-    pub site: Option<ProjectSite>,
-    /// Listeners name them by their domains until they exist. The main host name's is first.
-    pub new_certificates: Vec<RequestCertificateRequest>,
+    /// What the control plane needs to turn the routes into listeners. `None` if there are only published ports.
+    pub site: Option<route::Declaration>,
+    /// Whether this run or an earlier one has chosen the container port of the main host name.
+    pub has_site_port: bool,
     /// Where a project file is, unless it was piped.
     pub folder: Option<std::path::PathBuf>,
     pub configuration: Option<Configuration>,
@@ -113,8 +112,12 @@ impl Project {
                 .iter()
                 .map(|(name, value)| crate::secret::create_request(name.clone(), value.0.clone()))
                 .collect(),
-            new_certificate: self.new_certificates.first().cloned(),
-            other_certificates: self.new_certificates.iter().skip(1).cloned().collect(),
+            new_certificate: None,
+            other_certificates: Vec::new(),
+            site: self
+                .site
+                .as_ref()
+                .map(|site| serde_json::json!(site).to_string()),
             configuration: self
                 .configuration
                 .as_ref()
@@ -128,22 +131,6 @@ impl Project {
         self.task_definitions
             .iter()
             .flat_map(|definition| &definition.container_definitions)
-    }
-
-    /// Returns a load balancer, and adds it if it is missing.
-    pub fn load_balancer(&mut self, name: &str) -> &mut LoadBalancer {
-        let index = self
-            .load_balancers
-            .iter()
-            .position(|balancer| balancer.name == name)
-            .unwrap_or_else(|| {
-                self.load_balancers.push(LoadBalancer {
-                    name: name.to_owned(),
-                    ..LoadBalancer::default()
-                });
-                self.load_balancers.len() - 1
-            });
-        &mut self.load_balancers[index]
     }
 }
 

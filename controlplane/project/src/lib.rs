@@ -10,9 +10,9 @@
 //!
 //! ```text
 //! steps  record                         the stored steps of a release; the project's list of resources
-//! rollback                              the specification that undoes a release
+//! rollback  site                        the specification that undoes a release; the listeners and restrictions of host names
 //! plan                                  the changes between the desired and the current state
-//! action  site  live                    the API calls of a plan; the listeners of a host name; live resources as requests
+//! action  live                          the API calls of a plan; live resources as requests
 //! spec  current                         the desired state; the current state
 //! policy                                the rules that each front end chooses
 //! source                                doubts about the files of a release

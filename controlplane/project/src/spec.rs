@@ -196,7 +196,7 @@ impl Spec {
         Ok(converted)
     }
 
-    fn check_size(&self) -> Result<(), Rejection> {
+    pub(crate) fn check_size(&self) -> Result<(), Rejection> {
         let listeners = self
             .load_balancers
             .iter()
@@ -262,7 +262,8 @@ impl Spec {
 }
 
 impl LoadBalancer {
-    fn from_proto(spec: wire::LoadBalancerSpec) -> Self {
+    #[must_use]
+    pub fn from_proto(spec: wire::LoadBalancerSpec) -> Self {
         let mut settings = spec.load_balancer.unwrap_or_default();
         let listener = |spec: wire::ListenerSpec| Listener {
             request: spec.listener.unwrap_or_default(),

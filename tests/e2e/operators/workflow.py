@@ -80,7 +80,8 @@ with docker_engine(trusts_registry=False):
     for action in ("opened", "synchronize"):
         edit("Dockerfile", "VERSION=", f"VERSION={action}-")
         contains(job("pull_request", action), "https://pr-7.shop.test/")
-        assert https("pr-7.shop.test").startswith(action)
+        password = ctl("secret get shop-pr-7/env/ROADSTEAD_PASSWORD").strip()
+        assert https("pr-7.shop.test", trust=f"--insecure --user me:{password}").startswith(action)
     # The second time, the preview is gone, as it is when it has expired.
     for _ in range(2):
         job("pull_request", "closed")

@@ -92,7 +92,7 @@ def a_conflict_changes_nothing():
 
 def preview():
     edit("Dockerfile", "v2", "v3")
-    assert query("up --preview pr-7 --expires 1h")["urls"] == ["https://pr-7.shop.test/"]
+    assert query("up --preview pr-7 --public --expires 1h")["urls"] == ["https://pr-7.shop.test/"]
     assert [https(host)[:2] for host in ("pr-7.shop.test", "shop.test")] == ["v3", "v2"]
     assert ctl("exec shop-pr-7-db -- ls /data").split() == ["v3"]
     assert "hunter2" not in json.dumps(query("task-definition describe shop-pr-7-web"))

@@ -179,11 +179,12 @@ def rename():
 
 
 def web_acl():
-    step("a preview of a project behind a web ACL gets a password")
-    assert "has a password" not in ctl("up --preview pr-3 --dry-run")
+    step("a preview of a project behind a web ACL cannot be public")
+    assert "has a password" not in ctl("up --preview pr-3 --public --dry-run")
     balancers = {balancer["LoadBalancerName"]: balancer for balancer in query("load-balancer list")["LoadBalancers"]}
     block_with_web_acl(balancers["shop"]["LoadBalancerArn"], VISITOR)
-    ctl("up --preview pr-3")
+    contains(ctl("up --preview pr-3 --public", code=1), "omit --public")
+    contains(ctl("up --preview pr-3"), "ctl secret get shop-pr-3/env/ROADSTEAD_PASSWORD")
     own = f"-u me:{ctl('secret get shop-pr-3/env/ROADSTEAD_PASSWORD').strip()}"
     assert [get("pr-3.shop.example/", flags) for flags in ("", own)] == ["401", "200"]
 

@@ -194,8 +194,9 @@ fn the_volumes_of_images_are_kept_unless_the_file_mounts_them() {
 
 #[test]
 fn long_names_stay_distinct() {
-    let [one, other] = ["a", "b"]
-        .map(|project| ports::short_name(&format!("{project}-{}-80", "service".repeat(5))));
+    let [one, other] = ["a", "b"].map(|project| {
+        roadstead_project::site::ports::short_name(&format!("{project}-{}-80", "service".repeat(5)))
+    });
     assert!(one != other && one.len() == 32, "{one}");
 }
 
@@ -284,6 +285,9 @@ fn a_restriction_that_would_be_open_or_readable_is_rejected() {
     for (keys, expected) in [
         ("allow: '${UNSET}'", "allow: it is empty"),
         ("allow: []", "allow: it is empty"),
+        ("allow: null", "allow: it is empty"),
+        ("password: null", "must be a secret variable"),
+        ("login: null", "login"),
         ("password: hunter2", "must be a secret variable"),
         ("password: '${PASSWORD}'", "must be a secret variable"),
         ("password: ''", "must be a secret variable"),

@@ -35,7 +35,7 @@ mod view;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::{self, Format};
-use roadstead_client::proto::console::{Release, ReleaseRequest, ReleaseStep};
+use roadstead_client::proto::console::{Release, ReleasePlan, ReleaseRequest};
 use roadstead_compose::project::{Project, Secret};
 use roadstead_compose::source::{Files, Source};
 use serde::Serialize;
@@ -242,14 +242,16 @@ async fn release(
     project: &Project,
     request: ReleaseRequest,
 ) -> Result<Vec<Followed>, Error> {
-    let definitions = (flags.dry_run && request.spec.is_some()).then(|| view::definitions(project));
+    let mut definitions = None;
+    if flags.dry_run && request.spec.is_some() {
+        definitions = Some(Box::pin(planned_definitions(connection, project, &request)).await?);
+    }
     if connection.format == Format::Table && flags.follow.verbose {
         definitions.iter().try_for_each(output::write_json)?;
     }
     let is_brief = project.is_up && !flags.follow.verbose && !flags.dry_run;
     let only_stores = request.variables.is_some();
-    let (changes, mut release) =
-        Box::pin(submit::run(connection, request, flags, is_brief)).await?;
+    let (plan, mut release) = Box::pin(submit::run(connection, request, flags, is_brief)).await?;
     let mut follower = Follower {
         connection,
         watch: flags.follow.watch()?.map(|watch| watch.brief(is_brief)),
@@ -261,7 +263,7 @@ async fn release(
         Box::pin(follow(
             &mut follower,
             project,
-            &changes,
+            &plan,
             release.as_mut(),
             flags,
         ))
@@ -270,7 +272,7 @@ async fn release(
     if connection.format == Format::Json {
         output::write_json(&Report {
             region,
-            changes: changes.iter().map(View::from).collect(),
+            changes: plan.changes.iter().map(View::from).collect(),
             rollouts: &follower.rollouts,
             definitions,
             urls: outcome.iter().flatten().cloned().collect(),
@@ -280,22 +282,49 @@ async fn release(
     outcome.map(|_| follower.rollouts)
 }
 
+/// Returns the project's definitions, with the routes that the control plane adds.
+async fn planned_definitions(
+    connection: &Connection,
+    project: &Project,
+    request: &ReleaseRequest,
+) -> Result<serde_json::Value, Error> {
+    if project.site.is_none() {
+        return Ok(view::definitions(project));
+    }
+    let request = ReleaseRequest {
+        include_definitions: Some(true),
+        ..request.clone()
+    };
+    let planned = submit::plan(connection, &request).await?.definitions;
+    Ok(view::definitions(&site::with_routes(
+        project,
+        planned.unwrap_or_default(),
+    )))
+}
+
 /// Returns the URLs that `ctl up` prints.
 async fn follow(
     follower: &mut Follower<'_>,
     project: &Project,
-    changes: &[ReleaseStep],
+    plan: &ReleasePlan,
     mut release: Option<&mut Release>,
     flags: &Flags,
 ) -> Result<Vec<String>, Error> {
     if let Some(release) = &mut release {
         follower.release(release).await?;
     }
-    follower.unchanged(changes).await?;
+    follower.unchanged(&plan.changes).await?;
     if !project.is_up {
         return Ok(Vec::new());
     }
-    up::conclude(follower.connection, project, release.as_deref(), flags).await
+    up::conclude(
+        follower.connection,
+        project,
+        plan,
+        release.as_deref(),
+        flags,
+    )
+    .await
 }
 
 /// Rejects a project that refers to missing secrets, because its tasks could not start.
@@ -316,15 +345,10 @@ async fn expect_secrets(connection: &Connection, project: &Project) -> Result<()
 
 /// Resolves the names of previously imported certificates to ARNs.
 async fn resolve_certificates(connection: &Connection, project: &mut Project) -> Result<(), Error> {
-    let requested = &project.new_certificates;
     let listeners = project.load_balancers.iter_mut();
     for listener in listeners.flat_map(|balancer| &mut balancer.listeners) {
         for certificate in &mut listener.request.certificates {
-            if let Some(named) = certificate.certificate_arn.take_if(|name| {
-                requested
-                    .iter()
-                    .all(|request| request.domain_name() != name)
-            }) {
+            if let Some(named) = certificate.certificate_arn.take() {
                 certificate.certificate_arn = Some(name::certificate(connection, &named).await?);
             }
         }

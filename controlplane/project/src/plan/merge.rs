@@ -58,7 +58,7 @@ pub(super) struct Merge<T> {
 }
 
 /// Identifies a value without storing it, because it may be a secret.
-pub(super) fn digest(path: &str, value: &Value) -> String {
+pub(crate) fn digest(path: &str, value: &Value) -> String {
     // Adding an alternate target group does not take a registration over.
     if root(path) == "load_balancers" {
         String::new()

@@ -1,22 +1,32 @@
-//! Reads the listeners through which a deployed project is reached.
+//! The listeners through which a deployed project is reached.
 
-use roadstead_base::connection::Connection;
-use roadstead_base::error::Error;
-use roadstead_client::proto::elb::{self, Listener, Rule, elb_rpc};
-use roadstead_compose::project::record::Record;
-use roadstead_project::site::RULE_PRIORITY;
+use std::collections::BTreeSet;
 
-use crate::command::route::load_balancer;
+use roadstead_core::state::load_balancer::HeaderSecret;
+use roadstead_core::state::release::{Declarations, Kind};
+use roadstead_proto::elb::{
+    CreateListenerRequest, CreateRuleRequest, Listener, ListenerAttribute, Rule, RuleCondition,
+};
 
-/// The main listener of one of a project's load balancers.
-#[derive(Debug)]
-pub(super) struct Entrance {
-    pub(super) load_balancer: String,
+use super::name::RULE_PRIORITY;
+use crate::fields::Fields;
+use crate::normal;
+use crate::plan::groups;
+use crate::plan::merge::digest;
+
+pub(super) const SOURCE_RANGES: &str = "roadstead.source_ips.";
+
+/// A listener that belongs to a project, or leads to one of its services.
+#[derive(Debug, Clone)]
+pub struct Entrance {
+    pub load_balancer: String,
     /// The load balancer is internal, or has security groups or a web ACL.
-    pub(super) is_filtered: bool,
-    pub(super) listener: Listener,
-    /// In the order in which they apply.
-    pub(super) rules: Vec<Rule>,
+    pub is_filtered: bool,
+    /// It is not the project's, so the project cannot keep a host name on it.
+    pub is_foreign: bool,
+    pub listener: Listener,
+    /// In the order in which they apply, with the default rule last.
+    pub rules: Vec<Rule>,
 }
 
 impl Entrance {
@@ -31,81 +41,126 @@ impl Entrance {
             .next_back()
             .into_iter()
             .flat_map(|rule| &rule.conditions);
-        conditions.any(|condition| {
-            condition.field() == "host-header" && condition.values.iter().any(|name| name == host)
-        })
+        !self.is_foreign
+            && conditions.any(|condition| {
+                condition.field() == "host-header"
+                    && condition.values.iter().any(|name| name == host)
+            })
+    }
+
+    pub(super) fn is_web(&self) -> bool {
+        ["HTTPS", "HTTP"].contains(&self.listener.protocol())
+    }
+
+    pub(super) fn groups(&self) -> BTreeSet<String> {
+        groups(self.rules.iter().flat_map(|rule| &rule.actions))
+    }
+
+    pub(super) fn limits_sources(&self) -> bool {
+        self.listener.attributes.iter().any(limits_sources)
+    }
+
+    /// Returns whether it has a restriction other than the listener's address ranges.
+    pub(super) fn filters_requests(&self) -> bool {
+        let mut certificates = self.listener.mutual_authentication.iter();
+        self.is_filtered
+            || certificates.any(|settings| settings.mode() == "verify")
+            || self
+                .rules
+                .iter()
+                .any(|rule| has_credential(rule) || rule.conditions.iter().any(tests_client))
+    }
+
+    /// Returns it with only the restrictions that no file has declared, which are those that an operator has added.
+    pub(super) fn undeclared(&self, declarations: &Declarations) -> Self {
+        let name = format!("{}:{}", self.load_balancer, self.listener.port());
+        let request = CreateListenerRequest {
+            attributes: self.listener.attributes.clone(),
+            mutual_authentication: self.listener.mutual_authentication.clone(),
+            ..Default::default()
+        };
+        let added = without_declared(&request, declarations, &(Kind::Listener, name.clone()));
+
+        let mut entrance = self.clone();
+        entrance.listener.attributes = added.attributes;
+        entrance.listener.mutual_authentication = added.mutual_authentication;
+        for rule in &mut entrance.rules {
+            let request = normal::rule(CreateRuleRequest {
+                conditions: rule.conditions.clone(),
+                actions: rule.actions.clone(),
+                ..Default::default()
+            });
+            let resource = (Kind::Rule, format!("{name}:{}", rule.priority()));
+            let added = without_declared(&request, declarations, &resource);
+
+            // The destination stays, because it shows which requests the rule is about.
+            rule.conditions.retain(|condition| {
+                !tests_client(condition) || added.conditions.contains(condition)
+            });
+            rule.actions.retain(|action| {
+                action.r#type() == "forward"
+                    || added
+                        .actions
+                        .iter()
+                        .any(|other| other.r#type == action.r#type)
+            });
+        }
+        entrance
     }
 }
 
-/// `main` is read even if the record lacks it, as it does if the project is in another cluster.
-pub(super) async fn all(
-    connection: &Connection,
-    record: &Record,
-    main: &str,
-) -> Result<Vec<Entrance>, Error> {
-    let mut entrances = Vec::new();
-    for name in [main]
-        .into_iter()
-        .chain(record.names("load balancer").filter(|name| *name != main))
-    {
-        entrances.extend(fetch(connection, name).await?);
+fn without_declared<T: Fields>(
+    request: &T,
+    declarations: &Declarations,
+    resource: &(Kind, String),
+) -> T {
+    let mut values = request.values();
+    if let Some(declared) = declarations.fields.get(resource) {
+        // A description lacks a login's secret, so the digests of a login differ.
+        values.retain(|path, value| {
+            declared
+                .get(path)
+                .is_none_or(|own| path != "actions.login" && *own != digest(path, value))
+        });
     }
-    Ok(entrances)
+    request.with(&values)
 }
 
-async fn fetch(connection: &Connection, name: &str) -> Result<Option<Entrance>, Error> {
-    let balancer = match load_balancer::list(connection, vec![name.to_owned()]).await {
-        Err(Error::Rejected { exception, .. }) if exception == "LoadBalancerNotFound" => None,
-        response => response?.load_balancers.pop(),
-    };
-    let Some(balancer) = balancer else {
-        return Ok(None);
-    };
-
-    let request = elb::DescribeListenersRequest {
-        load_balancer_arn: balancer.load_balancer_arn.clone(),
-        ..Default::default()
-    };
-    let listeners = connection
-        .call(elb_rpc::DescribeListeners, &request)
-        .await?
-        .listeners;
-    let is_web = |listener: &Listener| ["HTTPS", "HTTP"].contains(&listener.protocol());
-    // Without a host name, the project's published port has its restrictions.
-    let is_loopback = |listener: &Listener| {
-        listener
-            .attributes
-            .iter()
-            .any(|attribute| attribute.value() == "127.0.0.0/8,::1/128")
-    };
-    let candidates = listeners
-        .into_iter()
-        .filter(|listener| !is_loopback(listener));
-    let Some(listener) = candidates.min_by_key(|listener| {
+/// Omits loopback ports, and puts the listener that best represents a load balancer first.
+pub(super) fn in_order(mut all: Vec<Entrance>) -> Vec<Entrance> {
+    all.retain(|entrance| {
+        let mut attributes = entrance.listener.attributes.iter();
+        // A host name that admits only loopback clients is a restricted route.
+        entrance.listener.protocol() == "HTTPS"
+            || attributes.all(|attribute| attribute.value() != "127.0.0.0/8,::1/128")
+    });
+    all.sort_by_key(|entrance| {
+        let listener = &entrance.listener;
         (
             listener.protocol() != "HTTPS",
-            !is_web(listener),
+            !entrance.is_web(),
             listener.port(),
         )
-    }) else {
-        return Ok(None);
-    };
+    });
+    all
+}
 
-    let request = elb::DescribeRulesRequest {
-        listener_arn: listener.listener_arn.clone(),
-        ..Default::default()
-    };
-    let mut rules = connection
-        .call(elb_rpc::DescribeRules, &request)
-        .await?
-        .rules;
-    rules.sort_by_key(|rule| rule.priority().parse().unwrap_or(i32::MAX));
-    Ok(Some(Entrance {
-        load_balancer: name.to_owned(),
-        is_filtered: balancer.scheme() == "internal"
-            || !balancer.security_groups.is_empty()
-            || balancer.web_acl_id.is_some(),
-        listener,
-        rules,
-    }))
+pub(super) fn limits_sources(attribute: &ListenerAttribute) -> bool {
+    attribute.key().starts_with(SOURCE_RANGES) && !attribute.value().is_empty()
+}
+
+pub(super) fn has_credential(rule: &Rule) -> bool {
+    let headers = rule
+        .conditions
+        .iter()
+        .flat_map(|condition| &condition.http_header_config);
+    let mut values = headers.flat_map(|header| &header.values);
+    rule.actions
+        .iter()
+        .any(|action| action.authenticate_oidc_config.is_some())
+        || values.any(|value| HeaderSecret::parse(value).is_some())
+}
+
+pub(super) fn tests_client(condition: &RuleCondition) -> bool {
+    ["source-ip", "http-header"].contains(&condition.field())
 }

@@ -1,14 +1,14 @@
 //! Decides which service gets the requests for each host name and path.
 
-use roadstead_client::proto::console::ProjectSite;
-use roadstead_client::proto::elb::{
+use roadstead_core::state::document::project::slug;
+use roadstead_proto::console::ProjectSite;
+use roadstead_proto::elb::{
     CreateRuleRequest, ListenerAttribute, MutualAuthenticationAttributes, RuleCondition,
 };
-use roadstead_compose::project::Project;
-use roadstead_compose::project::route::{Access, Route};
-use roadstead_core::state::document::project::slug;
 
+use super::route::{Access, Route};
 use super::targets;
+use crate::Spec;
 
 /// Turns the file's host names, which are production's, into those of an environment or a preview.
 pub(super) struct Naming<'a> {
@@ -53,13 +53,25 @@ impl Naming<'_> {
 #[derive(Debug, Default)]
 pub(super) struct Host {
     pub(super) name: String,
+    /// The name in the file, which is production's.
+    pub(super) in_file: Option<String>,
     pub(super) paths: Vec<PathRoute>,
     /// The host name to which it redirects instead.
     pub(super) redirect: Option<String>,
-    /// The settings that a preview inherits.
+    /// The settings that a preview or an environment inherits.
     pub(super) attributes: Vec<ListenerAttribute>,
     pub(super) client_certificates: Option<MutualAuthenticationAttributes>,
     pub(super) denials: Vec<CreateRuleRequest>,
+}
+
+impl Host {
+    /// Returns whether a published port would let clients bypass an inherited restriction.
+    pub(super) fn inherits_restriction(&self) -> bool {
+        self.attributes.iter().any(super::entrances::limits_sources)
+            || self.client_certificates.is_some()
+            || !self.denials.is_empty()
+            || self.paths.iter().any(|route| !route.conditions.is_empty())
+    }
 }
 
 #[derive(Debug)]
@@ -68,7 +80,7 @@ pub(super) struct PathRoute {
     pub(super) prefix: String,
     pub(super) group: String,
     pub(super) access: Access,
-    /// The conditions that a preview inherits.
+    /// The conditions that a preview or an environment inherits.
     pub(super) conditions: Vec<RuleCondition>,
 }
 
@@ -114,16 +126,18 @@ pub(super) fn main_site(routes: &[Route]) -> Result<ProjectSite, String> {
 
 /// Prepares the routed services, and returns the host names with the main one first.
 pub(super) fn assign(
-    project: &mut Project,
+    project: &mut Spec,
+    routes: &[Route],
     site: &ProjectSite,
     naming: &Naming<'_>,
 ) -> Result<Vec<Host>, String> {
-    let (routes, prefix) = (project.routes.clone(), slug(project.record.project.name()));
+    let prefix = slug(&project.record.name);
     let mut hosts = Vec::from_iter(site.host.clone().map(|name| Host {
         name,
+        in_file: naming.in_file.clone(),
         ..Host::default()
     }));
-    let (in_file, mut groups) = (main_site(&routes)?, Vec::new());
+    let (in_file, mut groups) = (main_site(routes)?, Vec::new());
 
     // The flags, or the only web port, choose the service for the main host name's other paths.
     let mut main_service = None;
@@ -144,7 +158,7 @@ pub(super) fn assign(
         main_service = route.map(|route| (&route.service, group));
     }
 
-    for route in &routes {
+    for route in routes {
         let own_group = main_service
             .clone()
             .filter(|(service, _)| **service == route.service);
@@ -267,6 +281,7 @@ fn index(hosts: &mut Vec<Host>, naming: &Naming<'_>, in_file: &str) -> usize {
         .unwrap_or_else(|| {
             hosts.push(Host {
                 name,
+                in_file: Some(in_file.to_owned()),
                 ..Host::default()
             });
             hosts.len() - 1

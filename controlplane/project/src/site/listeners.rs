@@ -2,24 +2,27 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use roadstead_client::proto::console::ProjectSite;
-use roadstead_client::proto::elb::{
-    Action, CreateRuleRequest, FixedResponseActionConfig, HttpHeaderConditionConfig,
-    ListenerAttribute, RedirectActionConfig, RuleCondition, SourceIpConditionConfig,
-};
-use roadstead_compose::convert::{ports, stable_hash};
-use roadstead_compose::project::{Listener, Project};
 use roadstead_core::state::document::project::slug;
 use roadstead_core::state::load_balancer::HeaderSecret;
-use roadstead_project::site::{RULE_PRIORITY, listener};
+use roadstead_proto::console::ProjectSite;
+use roadstead_proto::elb::{
+    Action, CreateRuleRequest, FixedResponseActionConfig, HttpHeaderConditionConfig,
+    ListenerAttribute, RuleCondition, SourceIpConditionConfig,
+};
 
 use super::entrances::Entrance;
 use super::hosts::{Host, PathRoute};
+use super::name::{RULE_PRIORITY, listener, redirect};
+use super::ports::{self, stable_hash};
+use super::route::Ports;
+use crate::spec::{Listener, Spec};
 
 /// The priorities of all paths with the same number of segments. Each path takes two.
 const PRIORITIES_PER_SEGMENT: i32 = 1000;
 
-pub(super) fn main_load_balancer(project: &str) -> String {
+/// Returns the name of the load balancer that has a project's published ports, and usually its main host name.
+#[must_use]
+pub fn main_load_balancer(project: &str) -> String {
     ports::short_name(&slug(project))
 }
 
@@ -60,21 +63,19 @@ fn load_balancers(project: &str, hosts: &[Host], deployed: &[Entrance]) -> Vec<S
 
 /// Adds an HTTPS listener for each host name, and an HTTP listener that redirects to it.
 pub(super) fn add(
-    project: &mut Project,
+    project: &mut Spec,
     site: &ProjectSite,
     hosts: &[Host],
     certificates: &BTreeMap<String, String>,
     deployed: &[Entrance],
 ) -> Result<(), String> {
     let (http_port, https_port) = (site.http_port.unwrap_or(80), site.https_port.unwrap_or(443));
-    select_published_ports(project, hosts, http_port);
 
-    for (host, name) in hosts.iter().zip(load_balancers(
-        project.record.project.name(),
-        hosts,
-        deployed,
-    )) {
-        let listeners = &mut project.load_balancer(&name).listeners;
+    for (host, name) in hosts
+        .iter()
+        .zip(load_balancers(&project.record.name, hosts, deployed))
+    {
+        let listeners = &mut ports::load_balancer(&mut project.load_balancers, &name).listeners;
         if let Some(taken) = listeners
             .iter()
             .map(|listener| listener.request.port())
@@ -85,17 +86,7 @@ pub(super) fn add(
             ));
         }
 
-        let redirect = Action {
-            r#type: Some("redirect".to_owned()),
-            redirect_config: Some(RedirectActionConfig {
-                protocol: Some("HTTPS".to_owned()),
-                host: host.redirect.clone(),
-                port: Some(https_port.to_string()),
-                status_code: Some("HTTP_301".to_owned()),
-                ..Default::default()
-            }),
-            ..Action::default()
-        };
+        let redirect = redirect(host.redirect.clone(), https_port);
         listeners.push(listener(&host.name, http_port, None, redirect.clone()));
 
         let mut https = listener(
@@ -113,8 +104,14 @@ pub(super) fn add(
 }
 
 /// Removes the ports that the environment does not have, that a host name takes over, or that would bypass a route's restrictions.
-fn select_published_ports(project: &mut Project, hosts: &[Host], http_port: i32) {
-    let own = &project.environment.ports;
+/// Returns notes for the user.
+pub(super) fn select_published_ports(
+    project: &mut Spec,
+    own: &Ports,
+    hosts: &[Host],
+    http_port: i32,
+) -> Vec<String> {
+    let mut notes = Vec::new();
     for balancer in &mut project.load_balancers {
         balancer.listeners.retain_mut(|Listener { request, rules, .. }| {
             let Some(port) = u16::try_from(request.port()).map_or(request.port, |port| own.published(port).map(i32::from)) else {
@@ -125,15 +122,16 @@ fn select_published_ports(project: &mut Project, hosts: &[Host], http_port: i32)
             let is_open = request.attributes.is_empty() && rules.is_empty();
             let routes = hosts.iter().flat_map(|host| host.paths.iter().map(move |route| (host, route)));
             let routes = Vec::from_iter(routes.filter(|(_, route)| is_open && request.default_actions == [ports::forward(&route.group)]));
-            let is_restricted = |(host, route): &(&Host, &PathRoute)| route.access.restricts() || host.paths.iter().any(limits_whole_host);
+            let is_restricted = |(host, route): &(&Host, &PathRoute)| route.access.restricts() || host.inherits_restriction() || host.paths.iter().any(limits_whole_host);
 
             if routes.iter().any(is_restricted) && port != http_port {
-                eprintln!("note: port {port} is not published, because it would bypass the restrictions in x-roadstead");
+                notes.push(format!("note: port {port} is not published, because it would bypass the restrictions of its route"));
                 return false;
             }
             routes.is_empty() || port != http_port
         });
     }
+    notes
 }
 
 fn limits_whole_host(route: &PathRoute) -> bool {

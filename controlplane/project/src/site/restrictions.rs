@@ -1,190 +1,194 @@
-//! Gives a preview the access restrictions of its project.
+//! Gives a preview or an environment the access restrictions of its project.
 //!
-//! They come from the project's listeners, because the preview's file may have dropped them. Address ranges, plain headers and client
-//! certificates are copied. A password of the preview's own takes the place of the project's credentials and its load balancer's filters.
+//! They come from the project's listeners, because the copy's file may have dropped them. Address ranges, plain headers and client
+//! certificates are copied. A password of the copy's own takes the place of the project's credentials and its load balancer's filters.
 
 use std::collections::BTreeSet;
 
-use roadstead_base::error::Error;
-use roadstead_client::proto::elb::{CreateRuleRequest, Rule, RuleCondition};
-use roadstead_compose::project::{Project, SecretValue};
-use roadstead_core::state::document::project::variables_prefix;
-use roadstead_core::state::load_balancer::HeaderSecret;
-use roadstead_project::plan::groups;
+use roadstead_proto::elb::{CreateRuleRequest, ListenerAttribute, Rule, RuleCondition};
 
-use super::super::record;
-use super::super::target::Target;
-use super::entrances::{self, Entrance};
+use super::entrances::{Entrance, SOURCE_RANGES, has_credential, limits_sources, tests_client};
 use super::hosts::Host;
-use super::listeners::main_load_balancer;
+use super::route::Ports;
+use crate::Spec;
+use crate::plan::groups;
 
-pub(in crate::command::deploy::apply) const PASSWORD_VARIABLE: &str = "ROADSTEAD_PASSWORD";
-const SOURCE_RANGES: &str = "roadstead.source_ips.";
 const INHERITED_ATTRIBUTES: [&str; 3] = [
     SOURCE_RANGES,
     "roadstead.trusted_proxies",
     "roadstead.rate_limit.",
 ];
 
-fn is_restricted(
-    Entrance {
-        listener,
-        rules,
-        is_filtered,
-        ..
-    }: &Entrance,
-) -> bool {
-    let has_ranges = listener.attributes.iter().any(|attribute| {
-        attribute.key().starts_with(SOURCE_RANGES) && !attribute.value().is_empty()
-    });
-    let needs_certificate = listener
-        .mutual_authentication
-        .iter()
-        .any(|settings| settings.mode() == "verify");
-
-    *is_filtered
-        || has_ranges
-        || needs_certificate
-        || rules
-            .iter()
-            .any(|rule| has_credential(rule) || rule.conditions.iter().any(tests_client))
+/// The restrictions of a project, as one of its copies inherits them.
+pub(super) struct Inheritance {
+    pub(super) originals: Vec<Entrance>,
+    /// The name of the project's main load balancer.
+    pub(super) main: String,
+    /// The copy's own listeners, with the restrictions that an operator has added there. These are never replaced.
+    pub(super) own: Vec<Entrance>,
+    pub(super) is_preview: bool,
 }
 
-pub(super) async fn inherit(
-    target: &Target,
-    project: &mut Project,
-    hosts: &mut [Host],
-    has_password: bool,
-) -> Result<(), Error> {
-    let secret = format!("{}{PASSWORD_VARIABLE}", variables_prefix(&target.name));
-    let mut needs_password = has_password;
+impl Inheritance {
+    /// Copies the restrictions, and marks the routes that need a password in place of the others.
+    pub(super) fn restrict_hosts(&self, hosts: &mut [Host]) {
+        let serving = |name: &str| self.originals.iter().find(|original| original.serves(name));
+        let counterpart = |host: &Host| {
+            let parent = host.name.split_once('.').filter(|_| self.is_preview);
+            parent
+                .and_then(|(_, name)| serving(name))
+                .or_else(|| serving(host.in_file.as_deref()?))
+        };
 
-    let base = record::fetch(&target.connection, Some(target.base.clone())).await?;
-    let main = main_load_balancer(&target.base);
-    let originals = entrances::all(&target.connection, &base, &main)
-        .await
-        .inspect_err(|_| {
-            eprintln!(
-                "the preview was not deployed, because the access restrictions of {} cannot be read",
-                target.base
+        // A host name that the project does not have yet is restricted like its main one.
+        let mut originals = self.originals.iter();
+        let main = originals.find(|original| original.load_balancer == self.main);
+        let default = hosts.first().and_then(counterpart).or(main);
+        let mut covered = BTreeSet::new();
+        for host in &mut *hosts {
+            if let Some(original) = counterpart(host).or(default) {
+                covered.extend(original.groups());
+                self.copy(original, host);
+            }
+        }
+
+        // The file may have moved a restricted service to another host name, or an operator may route to it from elsewhere.
+        let mut others = self
+            .originals
+            .iter()
+            .filter(|original| original.is_web() && !original.groups().is_subset(&covered));
+        if others.any(|original| original.limits_sources() || original.filters_requests()) {
+            for route in hosts.iter_mut().flat_map(|host| &mut host.paths) {
+                route.access.needs_own_password = true;
+            }
+        }
+    }
+
+    /// Gives each published port the address ranges of the project's port, or closes it if that has other restrictions. Returns notes
+    /// for the user.
+    pub(super) fn restrict_ports(&self, project: &mut Spec, ports: &Ports) -> Vec<String> {
+        let mut notes = Vec::new();
+        for balancer in &mut project.load_balancers {
+            balancer.listeners.retain_mut(|listener| {
+                let request = &mut listener.request;
+                let port = u16::try_from(request.port()).ok().and_then(|port| ports.published(port));
+                let mut originals = self.originals.iter().filter(|original| original.load_balancer == self.main);
+                let original = originals.find(|original| original.listener.port == request.port);
+                let Some((port, original)) = port.zip(original).filter(|_| request.attributes.is_empty()) else {
+                    return true;
+                };
+
+                let mut own = self.own.iter().filter(|own| own.listener.port() == i32::from(port));
+                if own.any(|own| own.limits_sources() || own.filters_requests()) {
+                    return true;
+                }
+                if original.filters_requests() {
+                    notes.push(format!(
+                        "note: port {port} is not published, because it cannot inherit the restrictions of listener {}:{}",
+                        self.main,
+                        request.port()
+                    ));
+                    return false;
+                }
+                let attributes = original.listener.attributes.iter();
+                request.attributes.extend(attributes.filter(|attribute| limits_sources(attribute)).cloned());
+                true
+            });
+        }
+        notes
+    }
+
+    fn copy(&self, original: &Entrance, host: &mut Host) {
+        let own = self.own.iter().find(|own| own.serves(&host.name));
+        // An environment's file is trusted, so its own ranges stay too.
+        let has_ranges = !self.is_preview
+            && host
+                .paths
+                .iter()
+                .any(|route| route.prefix.is_empty() && !route.access.allowed.is_empty());
+        let is_inherited = |attribute: &&ListenerAttribute| {
+            let (key, mut added) = (
+                attribute.key(),
+                own.iter().flat_map(|own| &own.listener.attributes),
             );
-        })?;
+            let is_set = added.any(|other| other.key() == key && is_active(other))
+                || has_ranges && key == "roadstead.source_ips.allowed";
+            INHERITED_ATTRIBUTES
+                .iter()
+                .any(|prefix| key.starts_with(prefix))
+                && is_active(attribute)
+                && !is_set
+        };
+        let attributes = original.listener.attributes.iter();
+        host.attributes = attributes.filter(is_inherited).cloned().collect();
+        host.client_certificates = original
+            .listener
+            .mutual_authentication
+            .clone()
+            .filter(|settings| settings.mode() == "verify");
 
-    // A host name that the project does not have yet is restricted like its main one.
-    let counterpart = |host: &Host| {
-        let (_, name) = host.name.split_once('.')?;
-        originals.iter().position(|original| original.serves(name))
-    };
-    let default = hosts.first().and_then(counterpart).or(originals
-        .iter()
-        .position(|original| original.load_balancer == main));
-    let mut unmatched = BTreeSet::from_iter(0..originals.len());
-    for host in hosts.iter_mut() {
-        if let Some(index) = counterpart(host).or(default) {
-            unmatched.remove(&index);
-            copy(&originals[index], host);
-        }
-        needs_password |= host
-            .paths
+        let (forwarding, others): (Vec<_>, Vec<_>) = original
+            .rules
             .iter()
-            .any(|route| route.access.needs_own_password);
-    }
+            .partition(|rule| !groups(&rule.actions).is_empty());
+        let mut needs_password = original.is_filtered && own.is_none_or(|own| !own.is_filtered)
+            || forwarding.iter().copied().any(has_credential);
 
-    // The branch may have moved a restricted service to another host name.
-    needs_password |= unmatched
-        .into_iter()
-        .any(|index| is_restricted(&originals[index]));
-
-    // A stored password protects every path, so that one run with --password is enough.
-    let is_stored = project.record.secrets.contains(&secret);
-    if needs_password || is_stored {
-        for route in hosts.iter_mut().flat_map(|host| &mut host.paths) {
-            route.access.password = Some(secret.clone());
-        }
-    }
-    if needs_password && !is_stored {
-        let password = record::random_hex()?;
-        eprintln!(
-            "note: the preview has a password, and accepts any user name; `ctl secret get {secret}` prints it"
-        );
-        project
-            .new_secrets
-            .insert(secret, SecretValue(password.into_bytes()));
-    }
-    Ok(())
-}
-
-fn copy(original: &Entrance, host: &mut Host) {
-    let is_inherited = |key: &str| {
-        INHERITED_ATTRIBUTES
-            .iter()
-            .any(|prefix| key.starts_with(prefix))
-    };
-    let attributes = original.listener.attributes.iter();
-    host.attributes = attributes
-        .filter(|attribute| is_inherited(attribute.key()) && !attribute.value().is_empty())
-        .cloned()
-        .collect();
-    host.client_certificates = original
-        .listener
-        .mutual_authentication
-        .clone()
-        .filter(|settings| settings.mode() == "verify");
-
-    let (forwarding, others): (Vec<_>, Vec<_>) = original
-        .rules
-        .iter()
-        .partition(|rule| !groups(&rule.actions).is_empty());
-    let mut needs_password = original.is_filtered || forwarding.iter().copied().any(has_credential);
-
-    // Each route gets the conditions of the project's rule with the longest path that covers it.
-    let mut copied = Vec::new();
-    for route in &mut host.paths {
-        let covering = forwarding
-            .iter()
-            .filter_map(|rule| Some((covered_length(rule, &route.prefix)?, *rule)));
-        if let Some((_, rule)) = covering
-            .rev()
-            .max_by_key(|(length, _)| *length)
-            .filter(|(_, rule)| !has_credential(rule))
-        {
-            route.conditions = rule
+        // Each route gets the conditions of the project's rule with the longest path that covers it.
+        let mut copied = Vec::new();
+        for route in &mut host.paths {
+            let Some(rule) = covering(original, &route.prefix).filter(|rule| !has_credential(rule))
+            else {
+                continue;
+            };
+            let added = own.and_then(|own| covering(own, &route.prefix));
+            let is_set = |condition: &RuleCondition| {
+                let mut conditions = added.iter().flat_map(|rule| &rule.conditions);
+                conditions.any(|other| subject(other) == subject(condition))
+                    || !self.is_preview
+                        && condition.field() == "source-ip"
+                        && !route.access.allowed.is_empty()
+            };
+            let conditions = rule
                 .conditions
                 .iter()
-                .filter(|condition| tests_client(condition))
-                .cloned()
-                .collect();
+                .filter(|condition| tests_client(condition) && !is_set(condition));
+            route.conditions = conditions.cloned().collect();
             copied.push(rule);
         }
-    }
-    // A restricted path that the preview does not route separately would be open.
-    let is_restricted_path = |rule: &&Rule| {
-        rule.conditions.iter().any(tests_client) && covered_length(rule, "").is_none()
-    };
-    needs_password |= forwarding
-        .iter()
-        .any(|rule| is_restricted_path(rule) && !copied.contains(rule));
+        // A restricted path that the copy does not route separately would be open.
+        let is_restricted_path = |rule: &&Rule| {
+            rule.conditions.iter().any(tests_client) && covered_length(rule, "").is_none()
+        };
+        needs_password |= forwarding
+            .iter()
+            .any(|rule| is_restricted_path(rule) && !copied.contains(rule));
 
-    for route in &mut host.paths {
-        route.access.needs_own_password |= needs_password;
+        for route in &mut host.paths {
+            route.access.needs_own_password |= needs_password;
+        }
+        host.denials = others.into_iter().filter_map(denial).collect();
     }
-    host.denials = others.into_iter().filter_map(denial).collect();
 }
 
-fn has_credential(rule: &Rule) -> bool {
-    let headers = rule
-        .conditions
-        .iter()
-        .flat_map(|condition| &condition.http_header_config);
-    let mut values = headers.flat_map(|header| &header.values);
-    rule.actions
-        .iter()
-        .any(|action| action.authenticate_oidc_config.is_some())
-        || values.any(|value| HeaderSecret::parse(value).is_some())
+fn subject(condition: &RuleCondition) -> &str {
+    let header = condition.http_header_config.as_ref();
+    header.map_or(condition.field(), |header| header.http_header_name())
 }
 
-fn tests_client(condition: &RuleCondition) -> bool {
-    ["source-ip", "http-header"].contains(&condition.field())
+fn is_active(attribute: &ListenerAttribute) -> bool {
+    !["", "0"].contains(&attribute.value())
+}
+
+/// Returns the forwarding rule with the longest path that covers `prefix`.
+fn covering<'a>(entrance: &'a Entrance, prefix: &str) -> Option<&'a Rule> {
+    let forwarding = entrance
+        .rules
+        .iter()
+        .filter(|rule| !groups(&rule.actions).is_empty());
+    let covering = forwarding.filter_map(|rule| Some((covered_length(rule, prefix)?, rule)));
+    let (_, rule) = covering.rev().max_by_key(|(length, _)| *length)?;
+    Some(rule)
 }
 
 /// Returns the length of the rule's path, if the rule matches every request below `prefix`.

@@ -1,11 +1,35 @@
-//! How a Compose file wants its services to be reached.
+//! How a project wants its services to be reached. Released clients send these types as JSON, so never rename a field.
 
 use std::collections::BTreeMap;
 
-use roadstead_client::proto::elb::AuthenticateOidcActionConfig;
+use roadstead_proto::console::ProjectSite;
+use roadstead_proto::elb::AuthenticateOidcActionConfig;
+use serde::{Deserialize, Serialize};
+
+/// What the files and the command line declare about a site. It travels as JSON. An unknown field is an error, because it may be a
+/// restriction.
+#[derive(Debug, Default, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Declaration {
+    pub routes: Vec<Route>,
+    pub environment: Environment,
+    /// `--host` and the flags that accompany it.
+    pub flags: ProjectSite,
+    /// `--no-host`.
+    pub forgets_host: bool,
+    /// The project's own name, which is also that of its production environment.
+    pub production: String,
+    /// `None` for production.
+    pub environment_name: Option<String>,
+    /// The DNS label of a preview.
+    pub preview: Option<String>,
+    /// The preview has no password.
+    pub is_public: bool,
+}
 
 /// The routing keys of one service.
-#[derive(Debug, Default, Clone, PartialEq)]
+#[derive(Debug, Default, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
 pub struct Route {
     /// As the file has it.
     pub service: String,
@@ -21,13 +45,14 @@ pub struct Route {
     pub access: Access,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub struct Canary {
     pub percent: f64,
     pub seconds: i32,
 }
 
-#[derive(Debug, Default, Clone, PartialEq)]
+#[derive(Debug, Default, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
 pub struct Access {
     pub allowed: Vec<String>,
     pub trusted_proxies: Vec<String>,
@@ -43,16 +68,19 @@ pub struct Access {
 
 impl Access {
     /// Returns whether a published port would let clients bypass it.
+    #[must_use]
     pub fn restricts(&self) -> bool {
-        !self.allowed.is_empty()
-            || self.header.is_some()
-            || self.password.is_some()
-            || self.login.is_some()
+        !self.allowed.is_empty() || self.has_credential()
+    }
+
+    pub(super) fn has_credential(&self) -> bool {
+        self.header.is_some() || self.password.is_some() || self.login.is_some()
     }
 }
 
 /// The settings of the environment that is deployed.
-#[derive(Debug, Default, Clone, PartialEq)]
+#[derive(Debug, Default, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
 pub struct Environment {
     /// Replaces the project's main host name.
     pub host: Option<String>,
@@ -60,7 +88,7 @@ pub struct Environment {
 }
 
 /// Which of the file's ports are published.
-#[derive(Debug, Default, Clone, PartialEq)]
+#[derive(Debug, Default, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Ports {
     #[default]
     All,
@@ -69,6 +97,7 @@ pub enum Ports {
 }
 
 impl Ports {
+    #[must_use]
     pub fn published(&self, port: u16) -> Option<u16> {
         match self {
             Self::All => Some(port),

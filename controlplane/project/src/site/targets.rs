@@ -1,21 +1,23 @@
 //! Chooses the port that gets a route's requests, and prepares its service and its target group.
 
-use roadstead_client::proto::console::ProjectSite;
-use roadstead_client::proto::ecs::{AdvancedConfiguration, CanaryConfiguration};
-use roadstead_client::proto::elb::{Matcher, TargetGroupAttribute};
-use roadstead_compose::convert::ports;
-use roadstead_compose::project::Project;
-use roadstead_compose::project::route::Route;
 use roadstead_core::state::document::project::{WEB_PORTS, slug};
+use roadstead_proto::console::ProjectSite;
+use roadstead_proto::ecs::{AdvancedConfiguration, CanaryConfiguration};
+use roadstead_proto::elb::{Matcher, TargetGroupAttribute};
+
+use super::ports;
+use super::route::Route;
+use crate::Spec;
 
 /// Returns the target group of a service's port, and makes its published ports serve HTTP.
-pub(super) fn prepare(
-    project: &mut Project,
-    (service, port): (usize, i32),
-) -> Result<String, String> {
+pub(super) fn prepare(project: &mut Spec, (service, port): (usize, i32)) -> Result<String, String> {
     let name = register(project, service, port)?;
-    if project.is_compose {
-        ports::set_drain_times(project);
+    if project.policy.names_resources {
+        ports::set_drain_times(
+            &mut project.target_groups,
+            &project.services,
+            &project.task_definitions,
+        );
     }
     let forward = [ports::forward(&name)];
     for listener in project
@@ -31,7 +33,7 @@ pub(super) fn prepare(
 }
 
 /// Applies the keys of a route that concern its target group.
-pub(super) fn configure(project: &mut Project, route: &Route, name: &str) {
+pub(super) fn configure(project: &mut Spec, route: &Route, name: &str) {
     let Some(group) = project
         .target_groups
         .iter_mut()
@@ -89,7 +91,7 @@ pub(super) fn configure(project: &mut Project, route: &Route, name: &str) {
     project.target_groups.push(alternate);
 }
 
-pub(super) fn uses_host_network(project: &Project, group: &str) -> bool {
+pub(super) fn uses_host_network(project: &Spec, group: &str) -> bool {
     let mut services = project.services.iter();
     let service = services.find(|service| {
         service
@@ -105,8 +107,8 @@ pub(super) fn uses_host_network(project: &Project, group: &str) -> bool {
 }
 
 /// Returns the index of the service, and its container port.
-pub(super) fn choose(project: &Project, site: &ProjectSite) -> Result<(usize, i32), String> {
-    let prefix = slug(project.record.project.name());
+pub(super) fn choose(project: &Spec, site: &ProjectSite) -> Result<(usize, i32), String> {
+    let prefix = slug(&project.record.name);
     let is_meant = |name: &str| {
         site.service
             .as_ref()
@@ -181,7 +183,7 @@ pub(super) fn choose(project: &Project, site: &ProjectSite) -> Result<(usize, i3
 }
 
 /// Returns the HTTP target group of a port, and adds or converts it if necessary.
-fn register(project: &mut Project, service: usize, port: i32) -> Result<String, String> {
+fn register(project: &mut Spec, service: usize, port: i32) -> Result<String, String> {
     let service = &mut project.services[service];
     let mut definition = project
         .task_definitions
@@ -204,11 +206,9 @@ fn register(project: &mut Project, service: usize, port: i32) -> Result<String, 
         .find(|target| target.container_port() == port)
     {
         let name = target.target_group_arn();
-        for group in project
-            .target_groups
-            .iter_mut()
-            .filter(|group| project.is_compose && group.name() == name && group.protocol() == "TCP")
-        {
+        for group in project.target_groups.iter_mut().filter(|group| {
+            project.policy.names_resources && group.name() == name && group.protocol() == "TCP"
+        }) {
             *group = ports::target_group(name, Some("http"), port);
         }
         return Ok(name.to_owned());
@@ -216,7 +216,7 @@ fn register(project: &mut Project, service: usize, port: i32) -> Result<String, 
     let containers = definition
         .into_iter()
         .flat_map(|definition| &mut definition.container_definitions);
-    let has_port = |mappings: &[roadstead_client::proto::ecs::PortMapping]| {
+    let has_port = |mappings: &[roadstead_proto::ecs::PortMapping]| {
         mappings
             .iter()
             .any(|mapping| mapping.container_port() == port)

@@ -18,10 +18,10 @@ use roadstead_core::delegation;
 use roadstead_core::state::document::project::{slug, variables_prefix};
 use roadstead_core::state::release::configuration::Configuration;
 use roadstead_core::state::task_definition::host_access::HOST_FOLDER;
+use roadstead_project::site::{PASSWORD_VARIABLE, merge};
 
 use super::configuration::{self, Stored};
 use super::promote::{self, Promotion};
-use super::site::Remembered;
 use super::target::{Selection, Target};
 use super::{colocation, deployed, images, preview, record, site, view};
 use crate::command::data::secret;
@@ -47,8 +47,8 @@ pub(super) struct Settings {
     pub(super) project: Option<String>,
     pub(super) environment: Option<String>,
     pub(super) protects: Option<bool>,
-    /// Whether a preview must have a password.
-    pub(super) has_password: bool,
+    /// Whether a preview has no password.
+    pub(super) is_public: bool,
     pub(super) promotion: Option<Promotion>,
     /// Whether an earlier pass has printed the target.
     pub(super) is_announced: bool,
@@ -59,7 +59,8 @@ struct Deployed {
     target: Target,
     record: Record,
     stored: Stored,
-    remembered: Remembered,
+    /// The flags of this run and of earlier ones. The service of a Dockerfile depends on them.
+    flags: ProjectSite,
     /// The secret variables of the project that a preview copies, and of all environments.
     inherited: Vec<String>,
 }
@@ -92,11 +93,7 @@ pub(super) async fn project(
             Box::pin(deployed.convert(Sources::clone(sources), settings)).await?
         }
         (Source::Dockerfile(dockerfile), Some(deployed)) => {
-            let site = site::merge([
-                &settings.site,
-                &deployed.remembered.own,
-                &deployed.remembered.production,
-            ]);
+            let site = &deployed.flags;
             let secrets = deployed.record.variables().map(str::to_owned);
             let secrets =
                 secrets.chain(deployed.inherited.iter().chain(&settings.secrets).cloned());
@@ -104,7 +101,7 @@ pub(super) async fn project(
                 site.container_port.or(settings.image_port),
                 site.host.is_some(),
                 Vec::from_iter(BTreeSet::from_iter(
-                    secrets.filter(|name| name != site::PASSWORD_VARIABLE),
+                    secrets.filter(|name| name != PASSWORD_VARIABLE),
                 )),
             )?;
             Box::pin(deployed.convert(sources, settings)).await?
@@ -115,13 +112,8 @@ pub(super) async fn project(
         (_, None) => unreachable!("these sources require a name"),
     };
 
-    let (target, record, remembered) = match deployed {
-        Some(Deployed {
-            target,
-            record,
-            remembered,
-            ..
-        }) => (Some(target), record, remembered),
+    let (target, record, flags) = match deployed {
+        Some(deployed) => (Some(deployed.target), deployed.record, deployed.flags),
         None => Default::default(),
     };
     project
@@ -129,14 +121,8 @@ pub(super) async fn project(
         .take_if(|cluster| connection.cluster.as_ref() != Some(cluster));
     project.name.clone_from(&record.project.name);
     (project.is_up, project.record) = (settings.is_up, record);
-    Box::pin(site::add(
-        &connection,
-        &mut project,
-        target.as_ref(),
-        settings,
-        &remembered,
-    ))
-    .await?;
+    project.has_site_port = flags.container_port.is_some();
+    project.site = site::declaration(&project, target.as_ref(), settings);
 
     if let Some(promotion) = &settings.promotion {
         let source = project
@@ -215,20 +201,17 @@ impl Deployed {
 
         let stored = configuration::fetch(&target).await?;
         let mut inherited = stored.secret_variables.clone();
-        let mut remembered = Remembered {
-            own: record.project.site.clone().unwrap_or_default(),
-            ..Remembered::default()
-        };
+        let mut own = record.project.site.clone();
+        let mut production = None;
         if target.environment.is_some() {
-            remembered.production = other_record(&target, &target.production)
+            production = other_record(&target, &target.production)
                 .await?
                 .project
-                .site
-                .unwrap_or_default();
+                .site;
             record.project.environment_of =
                 target.preview.is_none().then(|| target.production.clone());
         }
-        if let Some(preview) = &target.preview {
+        if target.preview.is_some() {
             let base = other_record(&target, &target.base).await?;
             if let Some(project) = base.stored().and_then(|stored| stored.preview_of.as_ref()) {
                 return Err(Error::InvalidInput(format!(
@@ -237,24 +220,23 @@ impl Deployed {
                 )));
             }
             inherited.extend(base.variables().map(str::to_owned));
-            remembered.own = site::without_preview(record.project.site.clone(), preview)
-                .or(base.project.site)
-                .unwrap_or_default();
+            own = own.or(base.project.site);
             mark_as_preview(&mut record, &target, settings);
         }
 
-        remembered.own.host.take_if(|_| settings.forgets_host);
-        remembered
-            .production
-            .host
-            .take_if(|_| settings.forgets_host);
+        let mut flags = merge([
+            &settings.site,
+            &own.unwrap_or_default(),
+            &production.unwrap_or_default(),
+        ]);
+        flags.host.take_if(|_| settings.forgets_host);
         record.project.delegated = settings.delegates.or(record.project.delegated);
         record.project.protected = settings.protects.or(record.project.protected);
         Ok(Self {
             target,
             record,
             stored,
-            remembered,
+            flags,
             inherited,
         })
     }
@@ -302,7 +284,7 @@ impl Deployed {
             used_secrets: self
                 .stored
                 .used_secrets()
-                .chain([site::PASSWORD_VARIABLE.to_owned()])
+                .chain([PASSWORD_VARIABLE.to_owned()])
                 .collect(),
             salt: record.project.salt().to_owned(),
             environment: sources.environment.clone(),

@@ -17,7 +17,15 @@ pub(super) async fn plan(
     connection: &Connection,
     request: &ReleaseRequest,
 ) -> Result<ReleasePlan, Error> {
-    connection.call(releases_rpc::PlanRelease, request).await
+    let plan = connection.call(releases_rpc::PlanRelease, request).await?;
+
+    // An older server ignores the field, and would deploy the project without its routes.
+    if plan.site.is_none() && request.spec.iter().any(|spec| spec.site.is_some()) {
+        return Err(Error::InvalidInput(
+            "nothing was changed, because the servers are older than this `ctl` and cannot plan its routes; use the `ctl` of their version, or upgrade them".to_owned(),
+        ));
+    }
+    Ok(plan)
 }
 
 pub(super) async fn send(
@@ -105,13 +113,13 @@ fn required_role(reason: &str) -> Option<&'static str> {
     }
 }
 
-/// Returns the changes, and the release unless this is a dry run or there is nothing to do.
+/// Returns the plan, and the release unless this is a dry run or there is nothing to do.
 pub(super) async fn run(
     connection: &Connection,
     mut request: ReleaseRequest,
     flags: &Flags,
     is_brief: bool,
-) -> Result<(Vec<ReleaseStep>, Option<Release>), Error> {
+) -> Result<(ReleasePlan, Option<Release>), Error> {
     let planned = plan(connection, &request).await?;
     if let Some(number) = planned.restores {
         eprintln!("returning to {}", view::restored(number));
@@ -124,7 +132,7 @@ pub(super) async fn run(
     planned.remarks.iter().for_each(print);
     raise_concerns(&planned, flags)?;
     if flags.dry_run {
-        return Ok((planned.changes, None));
+        return Ok((planned, None));
     }
     if let Some(rollback) = &mut request.rollback {
         rollback.number = planned.restores;
@@ -147,12 +155,11 @@ pub(super) async fn run(
         .filter(|remark| !planned.remarks.contains(remark))
         .for_each(print);
     // The response to a repeated submission has only the release.
-    let changes = if submitted.changes.is_empty() {
-        planned.changes
-    } else {
-        submitted.changes
-    };
-    Ok((changes, submitted.release))
+    let (release, mut plan) = (submitted.release, planned);
+    if !submitted.changes.is_empty() {
+        plan.changes = submitted.changes;
+    }
+    Ok((plan, release))
 }
 
 /// Asks before anything is deleted.

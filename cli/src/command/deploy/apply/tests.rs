@@ -3,6 +3,7 @@
 mod from_compose;
 mod remarks;
 mod revisions;
+mod site;
 
 use expect_test::expect;
 use roadstead_base::input;

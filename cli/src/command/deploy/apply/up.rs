@@ -5,8 +5,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::{self, Format};
-use roadstead_client::proto::acm::RequestCertificateRequest;
-use roadstead_client::proto::console::{ProjectSite, Release};
+use roadstead_client::proto::console::{ProjectSite, Release, ReleasePlan};
 use roadstead_compose::project::Project;
 use roadstead_core::state::document::project::slug;
 
@@ -56,8 +55,11 @@ pub(crate) struct Up {
     /// Delete the preview and its volumes after this time, such as 3d.
     #[arg(long, value_name = "DURATION", requires = "preview", value_parser = expiry_time)]
     expires: Option<i64>,
-    /// Generate a password for the preview. Later runs remember it.
+    /// Serve the preview without a password. Later runs do not remember it.
     #[arg(long, requires = "preview", conflicts_with = "rollback")]
+    public: bool,
+    /// No effect, because a preview has a password by default.
+    #[arg(long, hide = true, requires = "preview", conflicts_with = "public")]
     password: bool,
     /// Reject `ctl down`, and releases with uncommitted changes, an older commit or another repository. Later runs remember it.
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", conflicts_with_all = ["rollback", "preview"])]
@@ -146,7 +148,7 @@ pub(in crate::command) async fn run(connection: &Connection, mut up: Up) -> Resu
         project: up.files.project.clone(),
         environment: up.files.environment.clone(),
         protects: up.protect,
-        has_password: up.password,
+        is_public: up.public,
         ..Settings::default()
     };
     up.files.is_preview = settings.preview.is_some();
@@ -159,13 +161,7 @@ pub(in crate::command) async fn run(connection: &Connection, mut up: Up) -> Resu
     };
     let (connection, mut project) = prepare(&settings).await?;
     if !project.builds.is_empty() && !up.no_build {
-        let has_port = project
-            .record
-            .project
-            .site
-            .as_ref()
-            .is_some_and(|site| site.container_port.is_some());
-        let needs_port = matches!(source, Source::Dockerfile(_)) && !has_port;
+        let needs_port = matches!(source, Source::Dockerfile(_)) && !project.has_site_port;
         if !needs_port {
             // A mistake in the file should not cost a build.
             Box::pin(check(&connection, &mut project, &mut up.flags)).await?;
@@ -181,10 +177,7 @@ pub(in crate::command) async fn run(connection: &Connection, mut up: Up) -> Resu
         ))
         .await?;
         if needs_port {
-            let assumed = project
-                .containers()
-                .flat_map(|container| &container.port_mappings)
-                .find_map(|mapping| mapping.container_port);
+            let assumed = project.routes.iter().find_map(|route| route.port);
             settings.image_port = Some(built.port(assumed)?);
             if settings.image_port != assumed {
                 settings.is_announced = true;
@@ -209,20 +202,20 @@ pub(in crate::command) async fn run(connection: &Connection, mut up: Up) -> Resu
 pub(super) async fn conclude(
     connection: &Connection,
     project: &Project,
+    plan: &ReleasePlan,
     release: Option<&Release>,
     flags: &Flags,
 ) -> Result<Vec<String>, Error> {
     let waits = flags.follow.watch()?.is_some();
-    let requested = Vec::from_iter(
-        project
-            .new_certificates
-            .iter()
-            .map(RequestCertificateRequest::domain_name),
-    );
-    let main_host = project
+    let certificates = plan
+        .changes
+        .iter()
+        .filter(|change| change.kind() == "certificate");
+    let requested = Vec::from_iter(certificates.filter_map(|change| change.name.as_deref()));
+    let main_host = plan
         .site
         .as_ref()
-        .map(ProjectSite::host)
+        .and_then(|site| site.host.as_deref())
         .filter(|host| !requested.contains(host));
     for host in main_host
         .into_iter()
@@ -240,7 +233,7 @@ pub(super) async fn conclude(
         wait_for_tasks(connection, project.record.project.name()).await?;
     }
     let status = record::get(connection, project.record.project.name()).await?;
-    let main = project.site.as_ref().and_then(site::url);
+    let main = plan.site.as_ref().and_then(site::url);
     let mut urls = Vec::from_iter(
         status
             .workloads

@@ -8,6 +8,7 @@ use roadstead_base::connection::{Connection, Transaction};
 use roadstead_base::error::Error;
 use roadstead_client::proto::ecs::{LoadBalancer, Service, UpdateServiceRequest, ecs_rpc};
 use roadstead_client::proto::elb::{CreateTargetGroupRequest, elb_rpc};
+use roadstead_project::site;
 use serde_json::json;
 
 use crate::command::deploy::task_definition;
@@ -93,7 +94,8 @@ pub(super) async fn run(connection: &Connection, expose: &Expose) -> Result<(), 
             .pop()
             .and_then(|group| group.target_group_arn);
     }
-    front.forward(&https, target.target_group_arn()).await?;
+    let forward = site::ports::forward(target.target_group_arn());
+    front.add_rule(&https, forward).await?;
     if is_new {
         let after = attach(connection, &service, target).await?;
         if let Some(watch) = watch {
@@ -101,7 +103,8 @@ pub(super) async fn run(connection: &Connection, expose: &Expose) -> Result<(), 
         }
     }
     // Last, so that a site which HTTP serves now stays up if a step fails.
-    front.redirect(&http, expose.https_port).await?;
+    let redirect = site::redirect(None, expose.https_port.into());
+    front.add_rule(&http, redirect).await?;
     let url = match expose.https_port {
         443 => format!("https://{host}/"),
         port => format!("https://{host}:{port}/"),
@@ -203,21 +206,12 @@ async fn certificate_for(
     host: &str,
     created: &mut Vec<Created>,
 ) -> Result<String, Error> {
-    let wildcard = host
-        .split_once('.')
-        .map(|(_, parent)| format!("*.{parent}"));
-    let covers = |name: &String| name == host || Some(name) == wildcard.as_ref();
-    let all = certificate::list(connection).await?;
-    let mut valid = all
+    let all = certificate::list_for(connection, Some(host)).await?;
+    let issued = all
         .iter()
         .filter(|certificate| certificate.status() == "ISSUED");
-    if let Some(known) = valid.find(|certificate| {
-        certificate
-            .subject_alternative_name_summaries
-            .iter()
-            .any(covers)
-    }) {
-        return Ok(known.certificate_arn().to_owned());
+    if let Some(known) = site::covering_certificate(issued.cloned().collect(), host) {
+        return Ok(known);
     }
 
     // An order that is still pending comes back with the same ARN.

@@ -10,6 +10,7 @@ mod removal;
 mod retirement;
 mod retries;
 mod rollbacks;
+mod sites;
 mod variables;
 
 use futures_util::future::join_all;

@@ -2,11 +2,12 @@
 
 use expect_test::{expect, expect_file};
 use roadstead_client::proto::console::ProjectSite;
-use roadstead_compose::convert::ports;
 use roadstead_compose::fixture::{EXAMPLE, convert, convert_with, lines, web};
 use roadstead_compose::project::Project;
+use roadstead_project::site::ports;
 
-use crate::command::deploy::apply::{colocation, site, tests as planning, view};
+use super::site;
+use crate::command::deploy::apply::{colocation, tests as planning, view};
 
 #[test]
 fn a_compose_file_becomes_definitions_services_and_listeners() {

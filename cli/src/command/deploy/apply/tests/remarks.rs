@@ -3,8 +3,8 @@
 use roadstead_client::proto::console::ProjectSite;
 use roadstead_compose::fixture;
 
+use super::site;
 use super::*;
-use crate::command::deploy::apply::site;
 
 /// Plans a Compose file whose service already runs behind a listener, with ECS's defaults.
 fn replan(fields: &str) -> (Vec<Change>, Vec<String>) {

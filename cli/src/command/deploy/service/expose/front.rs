@@ -3,11 +3,10 @@
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::proto::elb::{
-    Action, AddListenerCertificatesRequest, Certificate, CreateListenerRequest,
-    CreateLoadBalancerRequest, CreateRuleRequest, FixedResponseActionConfig, Listener,
-    RedirectActionConfig, Rule, RuleCondition, elb_rpc,
+    Action, AddListenerCertificatesRequest, CreateListenerRequest, CreateLoadBalancerRequest,
+    CreateRuleRequest, Listener, Rule, RuleCondition, elb_rpc,
 };
-use roadstead_project::{arn, plan};
+use roadstead_project::{arn, plan, site};
 
 use super::undo::Created;
 use crate::command::lookup::name;
@@ -59,14 +58,11 @@ impl Front<'_> {
         certificate: Option<&str>,
         created: &mut Vec<Created>,
     ) -> Result<String, Error> {
-        let protocol = certificate.map_or("HTTP", |_| "HTTPS");
-        let certificates = Vec::from_iter(certificate.map(|arn| Certificate {
-            certificate_arn: Some(arn.to_owned()),
-            is_default: None,
-        }));
+        let request = site::empty_listener(port.into(), certificate);
         let Some(known) = self.find(port).await? else {
-            return self.create(port, protocol, certificates, created).await;
+            return self.create(request, created).await;
         };
+        let certificates = request.certificates;
         if !certificates.is_empty() {
             let request = AddListenerCertificatesRequest {
                 listener_arn: known.listener_arn.clone(),
@@ -120,9 +116,7 @@ impl Front<'_> {
 
     async fn create(
         &self,
-        port: u16,
-        protocol: &str,
-        certificates: Vec<Certificate>,
+        listener: CreateListenerRequest,
         created: &mut Vec<Created>,
     ) -> Result<String, Error> {
         let (connection, owner) = (self.connection, self.load_balancer);
@@ -136,20 +130,10 @@ impl Front<'_> {
             );
         }
 
-        let not_found = FixedResponseActionConfig {
-            status_code: Some("404".to_owned()),
-            ..Default::default()
-        };
+        let port = listener.port();
         let request = CreateListenerRequest {
             load_balancer_arn: Some(name::load_balancer(connection, owner).await?),
-            protocol: Some(protocol.to_owned()),
-            port: Some(port.into()),
-            certificates,
-            default_actions: vec![Action {
-                fixed_response_config: Some(not_found),
-                ..action("fixed-response")
-            }],
-            ..Default::default()
+            ..listener
         };
         connection.call(elb_rpc::CreateListener, &request).await?;
         eprintln!("created listener {owner}:{port}");
@@ -157,28 +141,6 @@ impl Front<'_> {
         let arn = name::listener(connection, &format!("{owner}:{port}")).await?;
         created.push(Created::Listener(arn.clone()));
         Ok(arn)
-    }
-
-    pub(super) async fn forward(&self, listener: &str, group: &str) -> Result<(), Error> {
-        let forward = Action {
-            target_group_arn: Some(group.to_owned()),
-            ..action("forward")
-        };
-        self.add_rule(listener, forward).await
-    }
-
-    pub(super) async fn redirect(&self, listener: &str, port: u16) -> Result<(), Error> {
-        let to = RedirectActionConfig {
-            protocol: Some("HTTPS".to_owned()),
-            port: Some(port.to_string()),
-            status_code: Some("HTTP_301".to_owned()),
-            ..Default::default()
-        };
-        let redirect = Action {
-            redirect_config: Some(to),
-            ..action("redirect")
-        };
-        self.add_rule(listener, redirect).await
     }
 
     /// Finds the rule whose only condition is the host.
@@ -195,7 +157,7 @@ impl Front<'_> {
     }
 
     /// Appends a rule for the host, unless it has one.
-    async fn add_rule(&self, listener: &str, action: Action) -> Result<(), Error> {
+    pub(super) async fn add_rule(&self, listener: &str, action: Action) -> Result<(), Error> {
         let rules = name::rules(self.connection, listener.to_owned())
             .await?
             .rules;
@@ -207,16 +169,9 @@ impl Front<'_> {
             .iter()
             .filter_map(|rule| rule.priority().parse::<i32>().ok());
         let request = CreateRuleRequest {
-            transforms: Vec::new(),
             listener_arn: Some(listener.to_owned()),
             priority: Some(priorities.max().unwrap_or(0) + 10),
-            conditions: vec![RuleCondition {
-                field: Some("host-header".to_owned()),
-                values: vec![self.host.to_owned()],
-                ..Default::default()
-            }],
-            actions: vec![action],
-            tags: Vec::new(),
+            ..site::host_rule(self.host, action)
         };
         self.connection.call(elb_rpc::CreateRule, &request).await?;
         Ok(())
@@ -236,13 +191,6 @@ fn check_no_default_login(rules: &[Rule], host: &str) -> Result<(), Error> {
     Ok(())
 }
 
-fn action(kind: &str) -> Action {
-    Action {
-        r#type: Some(kind.to_owned()),
-        ..Action::default()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -256,7 +204,7 @@ mod tests {
                     authenticate_oidc_config: has_login.then(Default::default),
                     ..Action::default()
                 },
-                action("forward"),
+                site::ports::forward("web"),
             ],
             ..Rule::default()
         };

@@ -21,10 +21,10 @@ use serde_json::{Value, json};
 use super::{METRICS, POLICY, describe};
 use crate::api::Api;
 use crate::api::aws::ec2;
+use crate::api::roadstead::project::release::site::covering_certificate;
 use crate::api::table::handler;
-use crate::clock;
 use crate::convert::service::configuration::choice;
-use crate::convert::{certificate, given, mirror};
+use crate::convert::{given, mirror};
 use crate::error::ApiError;
 use crate::launch::resolve_in;
 
@@ -331,17 +331,13 @@ fn add_load_balancer(
                     `ctl setting set load-balancer-domain DOMAIN`.";
         return Err(Rejection::client(text).into());
     };
-    let all = state.certificates.values();
-    let all = all.filter_map(|stored| certificate::summary(&state, stored, clock::now()).ok());
-    let certificate = site::covering_certificate(all.collect(), &host);
-    if certificate.is_none() {
-        // Without an ACME account, the cluster's private authority issues requests with this method.
-        let method = (is_private || Account::from_state(&state).is_err()).then_some("DNS");
-        spec.new_certificate = Some(read(
-            &json!({"DomainName": host, "ValidationMethod": method}),
-        )?);
-    }
-    let forward = read(&json!({"Type": "forward", "TargetGroupArn": name}))?;
+    let certificate = covering_certificate(&state, &host);
+    let uses_acme = !is_private && Account::from_state(&state).is_ok();
+    spec.new_certificate = certificate
+        .is_none()
+        .then(|| site::certificate_request(&host, uses_acme));
+
+    let forward = site::ports::forward(name);
     let certificate = certificate.as_deref().unwrap_or(&host);
     let balancer = LoadBalancer {
         name: name.to_owned(),

@@ -10,6 +10,7 @@ mod intent;
 mod planning;
 mod promotion;
 pub(crate) mod runner;
+pub(in crate::api) mod site;
 mod spec;
 pub(in crate::api) mod submit;
 mod survey;

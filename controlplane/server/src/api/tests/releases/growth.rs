@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use roadstead_core::Command;
 use roadstead_core::id::{ContainerInstanceId, Family};
+use roadstead_core::state::document::project::Project;
 use roadstead_core::state::keys::ReleaseKey;
 use roadstead_core::state::service::Counts;
 use roadstead_core::state::table::rows_read;
@@ -23,6 +24,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use super::fixture::{File, Fixture};
 use crate::clock;
 use crate::session::LoadBalancers;
+use crate::store::document;
 
 #[global_allocator]
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
@@ -94,12 +96,12 @@ impl Work {
     }
 }
 
-/// A project or a preview with its own load balancer on a shared port, and with a secret.
+/// A project with its own load balancer on a shared port, and with a secret.
 fn site(number: usize, image: &str, tasks: u32) -> File {
     let name = format!("site-{number}");
     let rule = json!({"Priority": 1, "Conditions": [{"Field": "host-header", "Values": [format!("{name}.test")]}],
         "Actions": [{"Type": "forward", "TargetGroupArn": name}]});
-    let mut file = File::new(&format!("{name}={image}"))
+    File::new(&format!("{name}={image}"))
         .port(80, "HTTP")
         .add(
             "newSecrets",
@@ -112,17 +114,21 @@ fn site(number: usize, image: &str, tasks: u32) -> File {
             "/spec/loadBalancers/0/listeners/0/listener/SharePort",
             json!(true),
         )
-        .set("/spec/loadBalancers/0/listeners/0/rules", json!([rule]));
-    if number % 2 == 1 {
-        file = file.set("/spec/project/previewOf", json!("site-0"));
-    }
-    file
+        .set("/spec/loadBalancers/0/listeners/0/rules", json!([rule]))
 }
 
 async fn add_sites(fixture: &Fixture, numbers: Range<usize>) {
     let (api, last) = (&fixture.server.api, format!("site-{}", numbers.end - 1));
     for number in numbers.clone() {
         fixture.submit(site(number, "app:1", 0)).await.unwrap();
+
+        // Half of the sites become previews, which have their own limit. A release of a preview would request certificates.
+        if number % 2 == 1 {
+            let mark = |record: &mut Project| record.preview_of = Some("site-0".to_owned());
+            document::update(api, &format!("default:site-{number}"), mark)
+                .await
+                .unwrap();
+        }
     }
     fixture
         .until(|state| !state.releases.has(ReleaseKey::Active))

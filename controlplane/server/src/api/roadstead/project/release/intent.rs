@@ -8,12 +8,14 @@ use roadstead_core::state::release::configuration::Configuration;
 use roadstead_core::state::release::{Exemption, ProjectId, Release};
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_project::{Policy, Spec};
-use roadstead_proto::console::{ImageCopy, ReleaseRequest, ReleaseRollback};
+use roadstead_proto::console::{
+    ImageCopy, ProjectSite, ProjectSpec, ReleaseRequest, ReleaseRollback,
+};
 use tonic::Status;
 
 use super::super::configuration::require;
 use super::planning::stored_record;
-use super::{files, spec, variable_changes};
+use super::{files, site, spec, variable_changes};
 use crate::api::roadstead::client::{Client, invalid};
 use crate::convert::given;
 use crate::error::ApiError;
@@ -29,6 +31,8 @@ pub(super) struct Intent {
     pub(super) problems: Vec<String>,
     pub(super) remarks: Vec<String>,
     pub(super) image_copies: Vec<ImageCopy>,
+    pub(super) site: Option<ProjectSite>,
+    pub(super) definitions: Option<ProjectSpec>,
     /// A change of variables is a release even if no container has them.
     pub(super) needs_release: bool,
     /// Only `ctl up` can complete the project's failed release, so no other release may follow it.
@@ -49,11 +53,21 @@ pub(super) async fn read(
     ) {
         (Some(mut message), None, None) => {
             let configuration = message.configuration.take();
+            let routes = message.site.take();
             intent.image_copies = std::mem::take(&mut message.image_copies);
             let mut spec = spec::from_file(&state, cluster, message, request.skip_waits())
                 .map_err(ApiError::from)?;
             if policy.is_none() {
                 reject_express(&state, client, &spec)?;
+                let id = ProjectId::new(cluster, &spec.record.name);
+                let site = site::plan(&state, &id, &mut spec, routes.as_deref());
+                if let Some(site) = site.map_err(ApiError::from)? {
+                    intent.site = Some(site.main);
+                    intent.remarks.extend(site.remarks);
+                }
+                intent.definitions = request
+                    .include_definitions()
+                    .then(|| site::definitions(&spec));
                 files::configure(
                     client,
                     &mut spec,

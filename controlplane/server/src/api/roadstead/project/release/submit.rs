@@ -344,6 +344,8 @@ impl Submission {
                 .collect(),
             kept_secrets: self.intent.kept_secrets.clone(),
             needs_secrets: self.intent.needs_secrets.then_some(true),
+            site: self.intent.site.clone(),
+            definitions: self.intent.definitions.clone(),
         }
     }
 
