@@ -11,6 +11,7 @@ mod retirement;
 mod retries;
 mod rollbacks;
 mod sealed;
+mod sites;
 mod variables;
 
 use futures_util::future::join_all;

@@ -11,6 +11,7 @@ mod outside_clients;
 mod planning;
 mod promotion;
 pub(crate) mod runner;
+pub(in crate::api) mod site;
 mod spec;
 pub(in crate::api) mod submit;
 mod survey;
