@@ -92,7 +92,7 @@ printf '[storage]\ndriver = "vfs"\ngraphroot = "%s/images"\nrunroot = "%s/builds
     ctl up --builder buildah --port 8080
     says pushed curl --silent "http://$(address s2):8080/"
     says 401 curl --silent --insecure --output /dev/null --write-out '%{http_code}' "https://$(address s2):7480/v2/shop/web/tags/list"
-    ctl down
+    ctl down --yes
 )
 
 say "Clusters are not mixed up"
