@@ -73,13 +73,10 @@ def a_denial_of_the_execution_role_stops_the_task():
     assert "explicit deny in a resource-based policy" in task["stoppedReason"] and "startedAt" not in task, task
 
 
-def strict_permissions_honor_enable_execute_command():
+def a_shell_needs_enable_execute_command():
     closed, opened = start("job:1"), start("job:1", enableExecuteCommand=True)
     for task in closed, opened:
         wait(task, "RUNNING")
-    ctl("operator create bob --role viewer")
-    assert opened.split("/")[-1] not in ctl("doctor", "note: strict-permissions", closed.split("/")[-1])
-    ctl("setting set strict-permissions true")
     ctl(f"exec {closed} -- /sample-service --help", "execute command was not enabled", code=1)
     ctl(f"exec {opened} -- /sample-service --help")
 
@@ -87,4 +84,4 @@ def strict_permissions_honor_enable_execute_command():
 mount_options_need_use_host()
 a_rule_runs_as_its_author()
 a_denial_of_the_execution_role_stops_the_task()
-strict_permissions_honor_enable_execute_command()
+a_shell_needs_enable_execute_command()

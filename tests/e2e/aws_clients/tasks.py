@@ -22,7 +22,7 @@ trust = {"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"Service":
 role = iam.create_role(RoleName="worker", AssumeRolePolicyDocument=json.dumps({"Statement": [trust]}))["Role"]["Arn"]
 container = {"name": "main", "image": "box:v1", "memory": 64, "command": ["sleep", "86399"], "stopTimeout": 2}
 ecs.register_task_definition(family="worker", taskRoleArn=role, networkMode="awsvpc", containerDefinitions=[container])
-service = ecs.create_service(cluster="default", serviceName="worker", taskDefinition="worker", desiredCount=1)["service"]
+service = ecs.create_service(cluster="default", serviceName="worker", taskDefinition="worker", desiredCount=1, enableExecuteCommand=True)["service"]
 ecs.get_waiter("services_stable").wait(cluster="default", services=["worker"], WaiterConfig={"Delay": 1, "MaxAttempts": 30})
 task = ecs.list_tasks(cluster="default", serviceName="worker")["taskArns"][0]
 

@@ -35,7 +35,13 @@ KNOWN_CHANGES = [
     ("placementStrategy", [{"type": "spread", "field": "attribute:ecs.availability-zone"}, {"type": "spread", "field": "instanceId"}], []),
     # The zone IDs of 0.3.0 did not name their region.
     *(("AvailabilityZoneId", zone, f"use1-{zone}") for zone in ("az1", "az2", "az3")),
+    # 0.6.0 enforces these two, so it shows what the services and load balancers from `ctl` have always allowed.
+    ("enableExecuteCommand", False, True),
+    *((field, "ipv4", "dualstack") for field in ("IpAddressType", "ipAddressType")),
 ]
+
+# Settings that a later release deleted.
+DELETED_SETTINGS = ["strict-permissions"]
 
 
 def differences(expected: Any, actual: Any, path: str = "", *, may_grow: bool = False) -> Iterator[str]:
@@ -49,6 +55,8 @@ def differences(expected: Any, actual: Any, path: str = "", *, may_grow: bool = 
     elif isinstance(expected, list) and isinstance(actual, list) and may_grow:
         start = 0
         for index, entry in enumerate(expected):
+            if path == ".settings" and entry["name"] in DELETED_SETTINGS:
+                continue
             matches = (at for at in range(start, len(actual)) if not any(differences(entry, actual[at])))
             if (found := next(matches, None)) is None:
                 yield f"{path}[{index}]: missing or changed, expected {json.dumps(entry)}"

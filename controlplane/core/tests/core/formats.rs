@@ -69,6 +69,7 @@ fn eventful() -> World {
     world.keep_volume_jobs();
     world.keep_what_format_13_adds();
     world.add_format_14_data();
+    world.add_format_15_data();
     let minute = std::time::Duration::from_secs(60);
     world
         .pause(0, Some(minute))
@@ -133,6 +134,7 @@ fn every_stored_state_and_log_still_loads() {
             assert_eq!(state.is_rotating_key(), version >= 14);
             assert_eq!(state.settings.has_upgrade_grants, version >= 14);
             assert_eq!(state.settings.encrypted_disks, version >= 14);
+            assert_eq!(state.settings.has_safe_defaults, version >= 16);
             assert_eq!(state.storage.jobs.is_empty(), version < 13);
             assert_eq!(state.storage.fences.is_empty(), version < 13);
             assert_eq!(state.storage.repositories.is_empty(), version < 13);

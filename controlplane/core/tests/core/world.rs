@@ -6,6 +6,7 @@ mod daemon;
 mod format_12;
 mod format_13;
 mod format_14;
+mod format_15;
 mod network;
 pub(crate) mod registry;
 mod releases;

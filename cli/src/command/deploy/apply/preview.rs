@@ -4,9 +4,7 @@ use std::path::{Path, PathBuf};
 
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
-use roadstead_client::proto::console::{
-    DescribeNetworkRequest, GetProjectResponse, ListProjectsRequest, network_rpc, projects_rpc,
-};
+use roadstead_client::proto::console::{DescribeNetworkRequest, GetProjectResponse, network_rpc};
 use roadstead_client::proto::ecs::{ContainerInstance, TaskDefinition};
 use roadstead_compose::convert::{self, Context};
 use roadstead_core::state::task_definition::may_hold_data;
