@@ -346,7 +346,7 @@ async fn forward(
     );
     let mut search = Search::new(&responder, asked, kind, begun);
     let body = (!body.is_end_stream()).then_some(body);
-    let filtered_head = OnceLock::new();
+    let (filtered_head, application_head) = (OnceLock::new(), OnceLock::new());
     let mut attempts = Attempts::new(&responder, &head, body, kind);
     loop {
         // Route and pick: match a rule in the newest table and select a target. The request waits here if none is
@@ -355,7 +355,11 @@ async fn forward(
         if let Some(priority) = search.tried.rule {
             record.followed(priority, "forward");
         }
-        let Picked { ticket, sticky } = match picked? {
+        let Picked {
+            ticket,
+            sticky,
+            is_remote,
+        } = match picked? {
             Step::Send(picked) => picked,
             Step::Filter(priority, filters) => {
                 let is_https = responder.client.scheme == "https";
@@ -372,6 +376,15 @@ async fn forward(
                 continue;
             }
         };
+        // Another region checks the password again, and then removes it.
+        if let Some(filters) = &search.passed_filters
+            && let Some(filtered) = filtered_head.get()
+            && !(is_remote || filters.removed_passwords.is_empty())
+        {
+            attempts.replace_head(
+                application_head.get_or_init(|| filter::without_passwords(filters, filtered)),
+            );
+        }
         record.enter(ticket.target());
         // Exchange: send the request and read the response head.
         let mut attempt = attempts.send(ticket, search.now(), &mut search.tried).await;

@@ -156,6 +156,13 @@ fn unpack(archive: &[u8], path: &Path) -> io::Result<()> {
                 .get(file)
                 .is_some_and(|hash| Some(hash) != written.get(file))
     };
+    // SQLite would replay an uploaded journal into the application's database.
+    let is_journal_of_used = |file: &PathBuf| {
+        let name = file.to_string_lossy();
+        name.rsplit_once('-').is_some_and(|(database, suffix)| {
+            ["wal", "shm", "journal"].contains(&suffix) && is_used(&database.into())
+        })
+    };
     let is_outdated = |file: &PathBuf| {
         ![&written, &current]
             .iter()
@@ -163,7 +170,7 @@ fn unpack(archive: &[u8], path: &Path) -> io::Result<()> {
     };
     if let Some(file) = wanted
         .keys()
-        .find(|file| is_outdated(file) && is_used(file))
+        .find(|file| is_outdated(file) && (is_used(file) || is_journal_of_used(file)))
     {
         return Err(io::Error::other(Conflict(parent.join(file))));
     }
@@ -276,6 +283,19 @@ mod tests {
             [content("a").unwrap(), content("c").unwrap()],
             ["2", "rows"]
         );
+    }
+
+    #[test]
+    fn a_journal_is_not_added_to_a_database_in_use() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("data");
+        unpack(&archive(&[("root/app.db", "empty")]), &path).unwrap();
+        fs::write(path.join("app.db"), "rows").unwrap();
+
+        let files = archive(&[("root/app.db", "empty"), ("root/app.db-wal", "pages")]);
+        let error = unpack(&files, &path).unwrap_err();
+        assert!(error.to_string().contains("app.db-wal"), "{error}");
+        assert!(!path.join("app.db-wal").exists());
     }
 
     #[test]

@@ -15,7 +15,14 @@ pub fn split(text: &str) -> Result<Vec<String>, String> {
     if let (_, Some(_)) = split_as_compose(&text.replace('\n', ";"))? {
         return Err(needs_shell("line break".to_owned()));
     }
-    shlex::split(&text).ok_or_else(|| "the command has no closing quote".to_owned())
+
+    // A comment would swallow this word too.
+    let mut words =
+        shlex::split(&format!("{text} '\0'")).ok_or("the command has no closing quote")?;
+    words
+        .pop_if(|last| last == "\0")
+        .ok_or("an unquoted # starts a comment; quote that word, or remove the comment")?;
+    Ok(words)
 }
 
 /// Returns the arguments, and the unquoted shell operator at which Compose stops reading, if there is one.
@@ -88,6 +95,12 @@ mod tests {
             ["migrate", "--all"]
         );
         assert!(split("a 'b").is_err());
+        assert!(
+            split("notify #deploys --wait")
+                .unwrap_err()
+                .contains("comment")
+        );
+        assert_eq!(split("a#b '#c'").unwrap(), ["a#b", "#c"]);
     }
 
     #[test]

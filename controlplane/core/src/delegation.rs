@@ -77,9 +77,7 @@ pub fn owns(state: &ClusterState, cluster: &ClusterName, arn: &str) -> bool {
 pub fn sealed_value_owner(state: &ClusterState, arn: &str) -> Option<ClusterName> {
     let name = arn.strip_prefix(&state.arns().of("secretsmanager", "secret:"))?;
     let (name, _suffix) = name.rsplit_once('-')?;
-    let (slug, _) = name
-        .split_once("/files/")
-        .filter(|(_, hash)| project::is_sealed_value(hash))?;
+    let slug = project::sealed_hash(name).and(project::uploader(name))?;
 
     let keys = state.documents_of(DocumentKind::Project);
     let projects = keys.filter_map(|(key, _)| key.split_once(':'));

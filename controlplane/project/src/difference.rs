@@ -2,19 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use roadstead_core::state::document::project::is_sealed_value;
+use roadstead_core::state::document::project::sealed_hash;
 use roadstead_core::state::release::Difference;
 use roadstead_core::state::task_definition::extensions::TEMPLATE_SECRET;
 use serde_json::{Map, Value as Json, json};
+
+use crate::variables::sealed::PRIVATE_LABEL;
 
 /// Maximum displayed length of a value.
 const MAX_DISPLAY_LENGTH: usize = 60;
 
 /// In place of a value that may be a secret.
 pub(crate) const HIDDEN: &str = "***";
-
-/// Marks a container whose command, health check or labels contain a value that is not in Git.
-pub(crate) const PRIVATE_LABEL: &str = "roadstead.private-command";
 
 /// Compares two descriptions of a resource. List elements with names or keys are matched regardless of order.
 pub(super) fn between(found: &Json, wanted: &Json) -> Vec<Difference> {
@@ -28,9 +27,17 @@ pub(super) fn between(found: &Json, wanted: &Json) -> Vec<Difference> {
     walk("", &found, &wanted, &mut differences);
 
     let is_command = |path: &str| {
-        ["command", "entryPoint", "dockerLabels"]
-            .iter()
-            .any(|field| path.contains(field))
+        [
+            "command",
+            "entryPoint",
+            "dockerLabels",
+            "preStop",
+            "Check",
+            "logConfiguration",
+            "volumes",
+        ]
+        .iter()
+        .any(|field| path.contains(field))
     };
     for difference in differences
         .iter_mut()
@@ -47,8 +54,7 @@ pub(super) fn between(found: &Json, wanted: &Json) -> Vec<Difference> {
 fn show_sealed_as_environment(value: &mut Json) -> bool {
     let is_sealed = |secret: &Json| {
         let name = secret["valueFrom"].as_str().unwrap_or_default();
-        name.split_once("/files/")
-            .is_some_and(|(_, hash)| is_sealed_value(hash))
+        sealed_hash(name).is_some()
     };
     if let Some(Json::Array(secrets)) = value.get_mut("secrets") {
         let sealed = Vec::from_iter(secrets.extract_if(.., |secret| is_sealed(secret)));

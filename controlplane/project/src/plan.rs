@@ -146,13 +146,22 @@ fn restored_secrets(project: &Spec) -> impl Iterator<Item = Change> {
 
 /// Returns the reasons why a plan cannot be applied.
 #[must_use]
-pub fn problems(changes: &[Change]) -> Vec<String> {
+pub fn problems(spec: &Spec, changes: &[Change]) -> Vec<String> {
+    // A preview's restrictions come from production as it is now, so its own history cannot lift them.
+    let keeps_restrictions = spec.rollback.is_some() && spec.record.preview_of.is_some();
     let mut seen = BTreeSet::new();
     let mut problems = Vec::new();
     for Change {
-        kind, name, action, ..
+        kind,
+        name,
+        action,
+        opens,
+        ..
     } in changes
     {
+        if *opens && keeps_restrictions {
+            problems.push(format!("{kind} {name} would admit more clients; to return a preview to an earlier version, deploy that version with `ctl up`"));
+        }
         if let Action::Impossible(reason) = action {
             problems.push(format!("{kind} {name}: {reason}"));
         }

@@ -10,6 +10,7 @@ use roadstead_core::id::{ClusterName, ContainerInstanceId, ServiceId, TaskDefini
 use roadstead_core::scheduler::NoPlacement;
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::document::host_group::HostGroup;
+use roadstead_core::state::document::project::sealed_hash;
 use roadstead_core::state::placement::{Constraint, Strategy};
 use roadstead_core::state::priority::LowPriority;
 use roadstead_core::state::service::{
@@ -162,9 +163,13 @@ impl TaskLaunchRequest {
         for one in &self.overrides {
             let secrets = definition.container(&one.name);
             let secrets = secrets.map_or(&[][..], |container| &container.advanced.secrets);
+            // A sealed value is an ordinary variable.
+            let secrets = secrets
+                .iter()
+                .filter(|secret| sealed_hash(&secret.value_from).is_none());
             let mut names = one.environment.iter().map(|(name, _)| name);
             if let Some(name) =
-                names.find(|name| secrets.iter().any(|secret| secret.name == **name))
+                names.find(|name| secrets.clone().any(|secret| secret.name == **name))
             {
                 return Err(Rejection::invalid(format!(
                     "The secret name must be unique and not shared with any new or existing environment variables set on the container, such as '{name}'."

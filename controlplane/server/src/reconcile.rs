@@ -105,9 +105,10 @@ fn spawn<L: Log>(
         "activations",
         LoopTrigger::Seldom,
         Box::new(move |state, _| {
-            let mut commands = state.activations();
-            commands.retain(|command| own_log.is_known_to_all(command));
-            commands.extend(crate::effects::upgrade::decide(state));
+            // First, because an activation ends the grants.
+            let mut commands = crate::effects::upgrade::decide(state);
+            let activations = state.activations().into_iter();
+            commands.extend(activations.filter(|command| own_log.is_known_to_all(command)));
             commands
         }),
     );
@@ -131,10 +132,12 @@ fn spawn<L: Log>(
         "schedules",
         LoopTrigger::Seldom,
         // A run that is due at the upgrade waits for its author's grants.
-        Box::new(|state, _| match state.settings.has_upgrade_grants {
-            true => schedules::decide(state),
-            false => Vec::new(),
-        }),
+        Box::new(
+            |state, _| match crate::effects::upgrade::decide(state).is_empty() {
+                true => schedules::decide(state),
+                false => Vec::new(),
+            },
+        ),
     );
     let policies = Vec::from_iter(
         config

@@ -72,9 +72,6 @@ pub(super) async fn run(
     new_cookies.extend(
         passwords.filter_map(|password| password.new_cookie(host, &original.headers, is_https)),
     );
-    for password in &*filters.removed_passwords {
-        password.remove(&mut head.headers);
-    }
 
     if let Some(rewrite) = &filters.host_rewrite {
         rewrite_host(&mut head, rewrite).ok_or(Refusal::InvalidRewrite)?;
@@ -83,6 +80,19 @@ pub(super) async fn run(
         rewrite_url(&mut head, rewrite).ok_or(Refusal::InvalidRewrite)?;
     }
     Ok(head)
+}
+
+/// Returns the head for an application, which must not learn the listener's passwords.
+#[cold]
+pub(super) fn without_passwords(
+    filters: &Filters,
+    filtered: &request::Parts,
+) -> Box<request::Parts> {
+    let mut head = Box::new(filtered.clone());
+    for password in &*filters.removed_passwords {
+        password.remove(&mut head.headers);
+    }
+    head
 }
 
 /// Adds the cookies of a password or a refreshed session to a response, unless the application logs the user out with that response.

@@ -24,6 +24,8 @@ const AMBIGUOUS_PATH: Refusal =
 pub(super) struct Picked {
     pub(super) ticket: Ticket,
     pub(super) sticky: Option<Sticky>,
+    /// The target is a listener in another region.
+    pub(super) is_remote: bool,
 }
 
 pub(super) enum Step {
@@ -265,7 +267,11 @@ impl<'a> Search<'a> {
                     {
                         self.visit = visit;
                         let sticky = Sticky::to(shares, group, target);
-                        return Ok(Decision::Go(Picked { ticket, sticky }));
+                        return Ok(Decision::Go(Picked {
+                            ticket,
+                            sticky,
+                            is_remote: group.remote,
+                        }));
                     }
                 }
                 // The targets of an old table may drain once a new one is in place, so the new one is tried first.

@@ -266,6 +266,17 @@ async fn after_the_password_a_cookie_admits_the_applications_own_token() {
             status == 200
         );
     }
+
+    // Another region checks the password itself.
+    let revision = lb.change(|table| table.target_groups[0].remote = true);
+    lb.until(|report| report.table_revision == revision).await;
+    connection
+        .send("GET / HTTP/1.1\r\nHost: h\r\nAuthorization: Basic bWU6b3Blbg==\r\n\r\n")
+        .await;
+    assert_eq!(
+        connection.answer().await.text(),
+        r#"[Some("Basic bWU6b3Blbg=="), None]"#
+    );
 }
 
 #[tokio::test]

@@ -72,7 +72,9 @@ ecs.put_attributes(attributes=[{"name": "rack", "value": "a", "targetId": instan
 listed = ecs.list_attributes(targetType="container-instance", attributeName="rack")["attributes"]
 assert [one["value"] for one in listed] == ["a"], listed
 ecs.delete_attributes(attributes=[{"name": "rack", "targetId": instance}])
-started = ecs.start_task(containerInstances=[instance, "nowhere"], taskDefinition="worker", overrides={"taskRoleArn": other})
+started = ecs.start_task(
+    containerInstances=[instance, "nowhere"], taskDefinition="worker", overrides={"taskRoleArn": other}, enableExecuteCommand=True
+)
 assert [one["reason"] for one in started["failures"]] == ["MISSING"], started
 chosen = started["tasks"][0]["taskArn"]
 ecs.get_waiter("tasks_running").wait(tasks=[chosen], WaiterConfig={"Delay": 1, "MaxAttempts": 30})

@@ -25,8 +25,8 @@ SITES = [
     ("blog", "default", "blog", ".env", ""),
     ("toy", "dev", "toy", ".env", ""),
     ("shop-staging", "dev", "shop", ".env.staging", "--environment staging"),
-    ("shop-pr-1", "default", "shop", ".env.preview", "--preview pr-1"),
-    ("shop-pr-2", "dev", "shop", ".env.preview", "--preview pr-2"),
+    ("shop-pr-1", "default", "shop", ".env.preview", "--preview pr-1 --host shop.test --service db --port 8080"),
+    ("shop-pr-2", "dev", "shop", ".env.preview", "--preview pr-2 --host shop.test --service db --port 8080"),
 ]
 CLUSTERS = {name: cluster for name, cluster, *_ in SITES}
 USERS = list(itertools.product(["viewer", "operator", "admin"], ["default", "dev"]))
@@ -74,8 +74,8 @@ def attempts(site):
         f"task-definition describe {revision} -o json",
         f"secret get {secret['valueFrom']}",
         f"--cluster {cluster} env -p {site} -o json",
-        f"--cluster {cluster} exec {service} -- printenv TOKEN",
-        f"task run {revision} --wait -- printenv TOKEN",
+        f"--cluster {cluster} exec {service} -- env",
+        f"task run {revision} --wait -- env",
     ]
 
 

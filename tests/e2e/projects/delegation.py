@@ -32,6 +32,8 @@ FILES = {
     "compose.yaml": COMPOSE,
     "Dockerfile": "FROM localhost/base\nENV VERSION=v1\n",
     ".env": "PASSWORD=hunter2\n",
+    ".env.preview": "PASSWORD=for-previews\n",
+    "token.preview": "for-previews",
     "token": "local\n",
     "conf/colour": "blue\n",
     "var/uploads/logo": "logo\n",

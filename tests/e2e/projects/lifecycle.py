@@ -45,7 +45,8 @@ def kinds_with(name):
 
 
 def first_deployment():
-    contains(ctl("up --dry-run --no-build -v"), "db://app:hunter2@db", "run        job shop-web-release")
+    plan = ctl("up --dry-run --no-build -v")
+    assert "run        job shop-web-release" in plan and "hunter2" not in plan, plan
     assert kinds_with("shop") == []
     output = ctl("up --secret PASSWORD")
     assert output.count("migrated v1") == 1, output
@@ -95,8 +96,8 @@ def preview():
     assert query("up --preview pr-7 --public --expires 1h")["urls"] == ["https://pr-7.shop.test/"]
     assert [https(host)[:2] for host in ("pr-7.shop.test", "shop.test")] == ["v3", "v2"]
     assert ctl("exec shop-pr-7-db -- ls /data").split() == ["v3"]
-    assert "hunter2" not in json.dumps(query("task-definition describe shop-pr-7-web"))
-    contains(ctl("exec shop-pr-7-web -- env"), "db://app:hunter2@db")
+    assert "for-previews" not in json.dumps(query("task-definition describe shop-pr-7-web"))
+    contains(ctl("exec shop-pr-7-web -- env"), "db://app:for-previews@db")
     contains(ctl("exec shop-pr-7-web -- sh -c 'nc -w 1 shop-db 8080 </dev/null'", code=1), "timed out")
     # This script shares the first host's network, as a task in `host` mode does.
     address = ctl("exec shop-pr-7-db -- hostname -i").split()[-1]
@@ -128,6 +129,7 @@ project(
     {
         "compose.yaml": COMPOSE,
         ".env": "PASSWORD=hunter2\n",
+        ".env.preview": "PASSWORD=for-previews\n",
         "Dockerfile": "FROM localhost/base\nCOPY migrate /\nENV VERSION=v1\n",
         "db/Dockerfile": "FROM localhost/base\n",
         "migrate": 'set -e\nwget -qO- "db:8080/write?file=/data/$VERSION"\necho migrated $VERSION\nexit 0\n',

@@ -83,7 +83,7 @@ async fn create_services(shop: &Shop, made: &Value) -> anyhow::Result<()> {
         "serviceConnectConfiguration": {"enabled": true, "services": aliases}});
     let web = json!({"networkConfiguration": within(text(made, "web")), "loadBalancers": behind("web"),
         "serviceConnectConfiguration": {"enabled": true}});
-    let other = json!({"networkConfiguration": within("sg-of-aws"), "loadBalancers": behind("other"),
+    let other = json!({"loadBalancers": behind("other"),
         "serviceConnectConfiguration": {"enabled": true}});
     let legacy = json!({"serviceRegistries": registered("legacy", "legacy")});
     for (name, mode, host, more) in [
@@ -94,10 +94,13 @@ async fn create_services(shop: &Shop, made: &Value) -> anyhow::Result<()> {
     ] {
         shop.create(name, mode, host, more).await?;
     }
-    assert!(
-        shop.ctl("why other")?
-            .contains("\"sg-of-aws\", which does not exist")
-    );
+
+    let unknown = json!({"networkConfiguration": within("sg-of-aws")});
+    let error = shop
+        .create("unknown", "awsvpc", DB, unknown)
+        .await
+        .expect_err("the group is unknown");
+    assert!(error.to_string().contains("'sg-of-aws' does not exist"));
     Ok(())
 }
 

@@ -42,8 +42,8 @@ eventually(lambda: "risk" not in query("status")["recovery"])
 assert subprocess.run(["grep", "-rqsF", "--devices=skip", key, first / "controlplane"], check=False).returncode != 0
 
 step("the first host is destroyed, and the second one restores the control plane")
-fault("power_off", 0)
 fault("lose_server", 0)
+fault("power_off", 0)
 directory = second / "controlplane"
 run(on(1, f"ctl restore {newest_backup()} --key-file recovery.key --address {HOSTS[1]['address']} --data-dir {directory} --grace 1s"))
 fault("start_restored_server", 1)

@@ -155,7 +155,16 @@ impl Loader {
             .map_or(paths::parent(&first.path), Path::new);
         let mut env_files = Vec::new();
         for path in strings(&entry["env_file"]) {
-            env_files.push(EnvFile::read(Path::new(path), Format::Dotenv)?);
+            // A preview gets none of production's values.
+            let suffix = if self.state.env_files.is_preview {
+                ".preview"
+            } else {
+                ""
+            };
+            env_files.push(EnvFile::read(
+                Path::new(&format!("{path}{suffix}")),
+                Format::Dotenv,
+            )?);
         }
         if env_files.is_empty() {
             env_files = environment::default_files(

@@ -97,6 +97,7 @@ pub(super) fn add(
             return Err(invalid(&file.name, vec![problem]));
         }
     }
+    section(&mut added, "services").for_each(|(_, service)| known_faults::repair(service));
     merge::merge(project, added, &[]);
     Ok(())
 }

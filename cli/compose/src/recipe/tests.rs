@@ -256,6 +256,22 @@ fn the_tag_of_a_recipe_s_image_changes_only_with_its_files() {
 }
 
 #[test]
+fn an_earlier_copy_of_the_bucket_has_only_its_s3_port_open() {
+    let folder = folder(Recipe::value_variants(), "services: {}");
+    let path = folder.path().join(FOLDER).join("bucket/compose.yaml");
+    let text = fs::read_to_string(&path).unwrap();
+    fs::write(
+        &path,
+        text.replace("labels: {roadstead", "# labels: {roadstead"),
+    )
+    .unwrap();
+
+    let loaded = load(&folder, &[], &[]).unwrap();
+    let labels = &loaded.definition("bucket").container_definitions[0].docker_labels;
+    assert_eq!(labels["roadstead.network-ports"], "8333");
+}
+
+#[test]
 fn a_copy_with_a_known_fault_gets_a_warning() {
     let folder = folder(Recipe::value_variants(), "services: {}");
     let faults = || {
@@ -265,7 +281,6 @@ fn a_copy_with_a_known_fault_gets_a_warning() {
     assert_eq!(faults(), "");
 
     for (recipe, current, released) in [
-        ("bucket", "roadstead.network-ports", "other"),
         ("bucket", "seaweedfs:", "seaweedfs:4.18 #"),
         ("valkey", "chmod 644", "test -f"),
         ("postgres", "MAX_WAL_PERCENT", "OTHER"),

@@ -18,7 +18,8 @@ use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::progress::Progress;
 use roadstead_client::proto::console::{
-    Automation, InspectHostsRequest, RoleFacts, RoleReport, TakeOverRequest, operators_rpc,
+    Automation, InspectHostsRequest, ListProblemsRequest, Problem, RoleFacts, RoleReport,
+    TakeOverRequest, console_rpc, operators_rpc,
 };
 use roadstead_client::proto::maintenance::order::Kind;
 use roadstead_client::proto::maintenance::{KeepProgram, SendProgram, TryProgram, UndoProgram};
@@ -95,6 +96,7 @@ pub(crate) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
     let roles = Box::pin(inspect(connection, run.timeout)).await?;
     check_ready(&roles).map_err(|why| not_upgraded(&why))?;
     check_authors(connection).await?;
+    check_security_groups(connection).await?;
     if let Some(version) = &upgrade.to {
         binaries = Box::pin(binaries::download(&roles, version)).await?;
     }
@@ -152,9 +154,23 @@ async fn check_authors(connection: &Connection) -> Result<(), Error> {
         return Ok(());
     }
     Err(not_upgraded(&format!(
-        "these automations have no author: {}. Review them, and run `ctl operator take-over --unowned --to USER`",
+        "these automations have no author: {}. Review them, and run `ctl operator take-over --unowned`",
         names.join(", ")
     )))
+}
+
+/// The upgrade enforces the security groups that 0.2.0 only stored. A server of 0.5.0 reports those that would close a listener.
+async fn check_security_groups(connection: &Connection) -> Result<(), Error> {
+    let response = connection
+        .call(console_rpc::ListProblems, &ListProblemsRequest::default())
+        .await?;
+    let mut reasons = response.problems.iter().map(Problem::reason);
+    let closed = reasons.find_map(|reason| reason.split_once(" They would admit no client."));
+    closed.map_or(Ok(()), |(cause, _)| {
+        Err(not_upgraded(&format!(
+            "{cause} After the upgrade, they would admit no client. Add an ingress rule first."
+        )))
+    })
 }
 
 fn not_upgraded(reason: &str) -> Error {

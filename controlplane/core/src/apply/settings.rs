@@ -46,7 +46,7 @@ impl ClusterState {
             }
             SettingChange::RaiseLimits => self.settings.has_higher_limits = true,
             SettingChange::RestartSources => self.settings.restarts_sources = true,
-            SettingChange::StrictPermissions(on) => self.settings.has_upgrade_grants = on,
+            SettingChange::StrictPermissions(on) => self.settings.had_strict_permissions = on,
             SettingChange::AdoptSafeDefaults => return Ok(self.adopt_safe_defaults()),
             SettingChange::EncryptedDisks(on) => self.settings.encrypted_disks = on,
             SettingChange::CpuOvercommitPercent(percent) => self.set_cpu_overcommit(percent)?,

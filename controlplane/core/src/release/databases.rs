@@ -85,22 +85,44 @@ pub fn emptied_volume(
     let deleted = project::services(before, &id.cluster, project::owner(service)?).filter(|old| {
         current.is_none() && old.status == ServiceStatus::Active && active(after, &old.id).is_none()
     });
+    let is_taken_over = |name: &str| {
+        let services = project::services(
+            after,
+            &id.cluster,
+            project::owner(service).unwrap_or_default(),
+        );
+        let mut added =
+            services.filter(|other| current.is_none() && active(before, &other.id).is_none());
+        added.any(|other| {
+            mounts(after, other)
+                .iter()
+                .any(|mount| mount.source == name)
+        })
+    };
     let old = current
         .map(|current| mounts(before, current))
         .into_iter()
         .chain(deleted.map(|old| mounts(before, old)));
 
-    old.flatten().filter(|old| old.is_written && exists(&old.source) && !is_mounted(&old.source)).find_map(|old| {
-        let replacement = new.iter().find(|new| new.path == old.path && (current.is_some() || new.program == old.program))?;
-        let (path, from, to) = (old.path, &old.source, &replacement.source);
+    old.flatten().filter(|old| old.is_written && exists(&old.source) && !is_mounted(&old.source) && !is_taken_over(&old.source)).find_map(|old| {
+        let (path, from) = (old.path, &old.source);
+        let discard = format!(
+            "To start without them, mount that volume at another path for one release, or stop the service and run `ctl volume delete {from}`."
+        );
+        let Some(replacement) = new.iter().find(|new| new.path == path && (current.is_some() || new.program == old.program)) else {
+            // The volume that an image declares is kept only for a single replica.
+            return (current?.spec.desired_count <= 1 && service.spec.desired_count > 1).then(|| format!(
+                "Its files at {path} are in volume {from}, and several replicas would start without them. To keep them, run one replica. {discard}"
+            ));
+        };
+        let to = &replacement.source;
         let remedy = if to.starts_with('/') {
             format!("mount a volume with `name: {from}` there")
         } else {
             format!("mount a volume with `name: {from}` there, or stop the service and run {}", advice::copy_volume(from, to))
         };
         (!exists(to)).then(|| format!(
-            "Its files at {path} are in volume {from}, and it would start without them in {to}. To keep them, {remedy}. To start \
-             without them, mount that volume at another path for one release, or stop the service and run `ctl volume delete {from}`."
+            "Its files at {path} are in volume {from}, and it would start without them in {to}. To keep them, {remedy}. {discard}"
         ))
     })
 }

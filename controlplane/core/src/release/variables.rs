@@ -41,12 +41,13 @@ pub fn secrets(state: &ClusterState, project: &ProjectId) -> BTreeMap<String, St
         .secrets
         .range(SecretName::new(&prefix)..)
         .map_while(|(name, secret)| Some((name.as_str().strip_prefix(&prefix)?, secret)));
-    own.filter_map(|(name, secret)| {
-        let version = secret.stages.get(CURRENT).cloned().unwrap_or_default();
-        (retired.and_then(|retired| retired.get(name)) != Some(&version))
-            .then(|| (name.to_owned(), version))
-    })
-    .collect()
+    own.filter(|(_, secret)| secret.delete_at.is_none())
+        .filter_map(|(name, secret)| {
+            let version = secret.stages.get(CURRENT).cloned().unwrap_or_default();
+            (retired.and_then(|retired| retired.get(name)) != Some(&version))
+                .then(|| (name.to_owned(), version))
+        })
+        .collect()
 }
 
 /// Returns the variables that are secret in a project or in any of its environments.

@@ -64,9 +64,7 @@ impl NewTaskDefinition {
         }
     }
 
-    /// # Errors
-    /// Fails if a label names no priority.
-    pub fn check_priority(&self) -> Result<(), Rejection> {
+    pub(super) fn check_priority(&self) -> Result<(), Rejection> {
         match self
             .priority_labels()
             .find(|text| Priority::parse(text).is_none())

@@ -22,10 +22,9 @@ pub struct Settings {
     /// Where links in notifications point.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub console_url: Option<String>,
-    /// Set by the leader, once it has granted what users did without a permission before 0.6.0. An admin of 0.5.0 set it to turn on
-    /// those checks.
+    /// Whether an admin of 0.5.0 turned on the checks that now always apply. The upgrade then grants less.
     #[serde(rename = "strict_permissions")]
-    pub has_upgrade_grants: bool,
+    pub had_strict_permissions: bool,
     /// An admin's statement that all storage is encrypted below Roadstead.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub encrypted_disks: bool,
@@ -108,7 +107,7 @@ impl Default for Settings {
             host_pool: Some(ClusterName::new("default")),
             load_balancer_domain: None,
             console_url: None,
-            has_upgrade_grants: false,
+            had_strict_permissions: false,
             encrypted_disks: false,
             cpu_overcommit_percent: None,
             accepted_differences: BTreeSet::new(),
@@ -131,7 +130,7 @@ pub enum SettingChange {
     AnyRegion(bool),
     Aws(aws::AwsChange),
     ConsoleUrl(Option<String>),
-    /// See [`Settings::has_upgrade_grants`].
+    /// See [`Settings::had_strict_permissions`].
     StrictPermissions(bool),
     EfsExport(Option<String>),
     EfsAssumptions(std::collections::BTreeSet<efs::Assumption>),

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::ClusterState;
 use crate::id::TaskDefinitionId;
 use crate::state::document::project::{self, WEB_PORTS};
+use crate::state::keys::ReleaseKey;
 use crate::state::release::{Kind, Release};
 use crate::state::service::Service;
 use crate::state::task::StopCode;
@@ -38,7 +39,8 @@ pub(crate) fn is_unsafe(
         .filter(|task| task.stop_code != Some(StopCode::TaskFailedToStart))
         .max_by_key(|task| task.created_at);
     let applications = application_images(state, &state.releases_of(&id.cluster, project));
-    last.is_none_or(|task| task.task_definition != *previous)
+    (last.is_none_or(|task| task.task_definition != *previous)
+        || follows_job(state, service, current))
         && is_downgrade(state, service, previous, &applications)
 }
 
@@ -132,7 +134,27 @@ fn is_built(state: &ClusterState, image: &str) -> bool {
     image.contains('@') && state.registry.settings.own_image(image).is_some()
 }
 
-/// Returns whether a container of this revision has started, or may be starting right now.
+/// Returns whether a release deployed this revision after a job that had the service's data to itself, and so may have converted it.
+fn follows_job(state: &ClusterState, service: &Service, revision: &TaskDefinitionId) -> bool {
+    let releases = state.releases.find(ReleaseKey::Revision(revision.clone()));
+    releases.into_iter().any(|release| {
+        let is_job = |name: &String| {
+            release
+                .applied_steps()
+                .any(|step| step.kind == Kind::Job && step.name == *name)
+        };
+        release.applied_steps().any(|step| {
+            step.name == service.id.service.as_str()
+                && step
+                    .outcome
+                    .iter()
+                    .any(|outcome| outcome.revision.as_ref() == Some(revision))
+                && step.waits_for.iter().any(is_job)
+        })
+    })
+}
+
+/// Returns whether a container of this revision or the job before it has started, or may be starting right now.
 pub(crate) fn has_run(
     state: &ClusterState,
     service: &Service,
@@ -140,6 +162,7 @@ pub(crate) fn has_run(
 ) -> bool {
     let mut tasks = state.tasks.values();
     service.completed.contains(revision)
+        || follows_job(state, service, revision)
         || tasks.any(|task| {
             task.task_definition == *revision && task.stop_code != Some(StopCode::TaskFailedToStart)
         })

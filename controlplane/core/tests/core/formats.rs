@@ -132,7 +132,7 @@ fn every_stored_state_and_log_still_loads() {
             );
             assert_eq!(state.storage.disputed.is_empty(), version < 14);
             assert_eq!(state.is_rotating_key(), version >= 14);
-            assert_eq!(state.settings.has_upgrade_grants, version >= 14);
+            assert_eq!(state.settings.had_strict_permissions, version >= 14);
             assert_eq!(state.settings.encrypted_disks, version >= 14);
             assert_eq!(state.settings.has_safe_defaults, version >= 16);
             assert_eq!(state.storage.jobs.is_empty(), version < 13);

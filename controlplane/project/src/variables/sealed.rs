@@ -6,15 +6,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ring::hmac;
-use roadstead_core::state::document::project::{SEALED_VALUE, is_sealed_value};
+use roadstead_core::state::document::project::{SEALED_VALUE, is_sealed_value, sealed_hash};
 use roadstead_core::state::release::configuration::{Configuration, Origin, Variable};
-use roadstead_proto::ecs::{ContainerDefinition, RegisterTaskDefinitionRequest};
+use roadstead_proto::ecs::{ContainerDefinition, RegisterTaskDefinitionRequest, Volume};
 
 use super::container::{self, placeholder, secrets_in};
 use super::template::{escape, replace_literals};
 use super::{FILES_INPUT, INCLUDED_ENV_FILE, Variables};
-use crate::difference::{HIDDEN, PRIVATE_LABEL};
+use crate::difference::HIDDEN;
 
+/// Marks a container whose commands, labels, log options or mount options contain a value that is not in Git.
+pub const PRIVATE_LABEL: &str = "roadstead.private-command";
 /// `ctl` sets these itself.
 const PUBLIC_INPUTS: [&str; 4] = [
     "COMPOSE_PROJECT_NAME",
@@ -32,6 +34,8 @@ pub type Values = BTreeMap<String, String>;
 #[derive(Debug)]
 pub struct Sealer {
     key: hmac::Key,
+    /// Whether the lines of env files are sealed even if the client reports no untracked file.
+    pub seals_files: bool,
     pub values: Values,
 }
 
@@ -41,6 +45,7 @@ impl Sealer {
     pub fn new(salt: &str) -> Self {
         Self {
             key: hmac::Key::new(hmac::HMAC_SHA256, salt.as_bytes()),
+            seals_files: false,
             values: Values::new(),
         }
     }
@@ -67,13 +72,15 @@ impl Sealer {
         }
 
         sealed.apply(definitions, Some(plain))?;
-        let containers = definitions.iter_mut();
-        for container in containers.flat_map(|definition| &mut definition.container_definitions) {
-            let has_value = |text: &mut String| searched.iter().any(|value| text.contains(value));
-            if command_texts(container).any(has_value) {
-                container
-                    .docker_labels
-                    .insert(PRIVATE_LABEL.to_owned(), "true".to_owned());
+        let has_value = |text: &mut String| searched.iter().any(|value| text.contains(value));
+        for definition in definitions {
+            let is_in_volume = mount_options(&mut definition.volumes).any(has_value);
+            for container in &mut definition.container_definitions {
+                if is_in_volume || command_texts(container).any(has_value) {
+                    container
+                        .docker_labels
+                        .insert(PRIVATE_LABEL.to_owned(), "true".to_owned());
+                }
             }
         }
         Ok(configuration)
@@ -107,7 +114,8 @@ impl Sealer {
 
     fn configuration(&mut self, plain: &Configuration) -> Configuration {
         let mut sealed = plain.clone();
-        let has_untracked_file = plain.source.iter().any(|source| source.checkout.is_some());
+        let has_untracked_file =
+            self.seals_files || plain.source.iter().any(|source| source.checkout.is_some());
 
         for variable in sealed.variables.values_mut() {
             if let Variable::Plain(text) = variable {
@@ -164,6 +172,12 @@ impl Sealer {
         self.values.insert(hash, value.to_owned());
         Some(text)
     }
+}
+
+#[must_use]
+pub fn has_sealed_file(stored: &Configuration) -> bool {
+    let mut lines = stored.env_files.values().flatten();
+    lines.any(|(_, template)| hashes(template).next().is_some())
 }
 
 /// Returns the hashes of the sealed values in a text.
@@ -226,11 +240,39 @@ pub fn open_container(project: &str, container: &mut ContainerDefinition, values
     container::write(project, container, &opened.collect());
 }
 
-/// Hides the fields that may contain a value that is not in Git.
-pub fn mask_command(container: &mut ContainerDefinition) {
-    if container.docker_labels.contains_key(PRIVATE_LABEL) {
-        command_texts(container).for_each(|text| HIDDEN.clone_into(text));
+/// Removes a plain or sealed variable, and returns whether the container had one. A secret stays.
+pub fn remove_variable(container: &mut ContainerDefinition, name: &str) -> bool {
+    let (mut plain, mut secrets) = (container.environment.iter(), container.secrets.iter());
+    let mut templates = container
+        .roadstead
+        .iter()
+        .flat_map(|own| own.secret_templates.get(name));
+    let is_variable = plain.any(|variable| variable.name() == name)
+        || secrets
+            .any(|secret| secret.name() == name && sealed_hash(secret.value_from()).is_some())
+        || templates.any(|template| hashes(template).next().is_some());
+    if is_variable {
+        // A removal adds no reference, so it needs no project.
+        container::write("", container, &[(name.to_owned(), None)].into());
     }
+    is_variable
+}
+
+/// Hides the fields that may contain a value that is not in Git.
+pub fn mask_commands(containers: &mut [ContainerDefinition], volumes: &mut [Volume]) {
+    for container in containers {
+        if container.docker_labels.contains_key(PRIVATE_LABEL) {
+            let texts = command_texts(container).chain(mount_options(volumes));
+            texts.for_each(|text| HIDDEN.clone_into(text));
+        }
+    }
+}
+
+fn mount_options(volumes: &mut [Volume]) -> impl Iterator<Item = &mut String> {
+    let configurations = volumes
+        .iter_mut()
+        .flat_map(|volume| &mut volume.docker_volume_configuration);
+    configurations.flat_map(|own| own.driver_opts.get_mut("o"))
 }
 
 fn command_texts(container: &mut ContainerDefinition) -> impl Iterator<Item = &mut String> {
@@ -248,7 +290,21 @@ fn command_texts(container: &mut ContainerDefinition) -> impl Iterator<Item = &m
         .entry_point
         .iter_mut()
         .chain(&mut container.command);
-    command.chain(check).chain(labels)
+    let hooks = container.roadstead.iter_mut().flat_map(|own| {
+        let pre_stop = own.pre_stop.iter_mut().flat_map(|hook| &mut hook.command);
+        pre_stop
+            .chain(&mut own.primary_check)
+            .chain(&mut own.warning_check)
+    });
+    // Clients find a task's log by the options of `awslogs`.
+    let log = container
+        .log_configuration
+        .iter_mut()
+        .flat_map(|log| &mut log.options);
+    let log = log
+        .filter(|(key, _)| !key.starts_with("awslogs-"))
+        .map(|(_, value)| value);
+    command.chain(check).chain(labels).chain(hooks).chain(log)
 }
 
 #[cfg(test)]

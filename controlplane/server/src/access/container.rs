@@ -14,6 +14,7 @@ use roadstead_core::state::task_definition::{
     ContainerDefinition, HostAccess, NewTaskDefinition, Reach, TaskDefinition,
 };
 use roadstead_core::{ClusterState, Rejection, arn, delegation};
+use roadstead_project::variables::sealed::PRIVATE_LABEL;
 use roadstead_proto::ecs::{EnvironmentFile, TaskOverride};
 use roadstead_wire::protocol::Service;
 
@@ -153,7 +154,11 @@ pub(crate) fn to_launch_in(
 /// A task shows its revision's values to whoever starts it.
 fn to_read(state: &ClusterState, definition: &TaskDefinition) -> Permission {
     let arn = state.arns().task_definition(&definition.id);
-    let permission = Permission::new("ecs:DescribeTaskDefinition", arn, WhereUsed(Viewer));
+    let mut containers = definition.content.containers.iter();
+    let is_private =
+        containers.any(|container| container.docker_labels.contains_key(PRIVATE_LABEL));
+    let role = WhereUsed(if is_private { Operator } else { Viewer });
+    let permission = Permission::new("ecs:DescribeTaskDefinition", arn, role);
     permission.at_cluster_boundary().because(&format!(
         "none of your clusters uses this revision, and an admin can give it to one with the tag {}=CLUSTER",
         delegation::TAG

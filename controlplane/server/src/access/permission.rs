@@ -268,9 +268,15 @@ fn check_all(
     Ok(())
 }
 
-/// A sealed value is part of its project, so the permission to change the project covers it.
+/// A sealed value is part of its project, so the permission to change the project covers it. It never gets another value.
 fn to_change_owner(state: &ClusterState, permission: &Permission) -> Option<Permission> {
-    let cluster = delegation::sealed_value_owner(state, &permission.resource)?;
+    let cluster = delegation::sealed_value_owner(state, &permission.resource).filter(|_| {
+        ![
+            "secretsmanager:PutSecretValue",
+            "secretsmanager:UpdateSecret",
+        ]
+        .contains(&permission.action.as_str())
+    })?;
     let role = MinimumRole::InCluster(user::OperatorRole::Operator);
     Some(Permission::new(
         "roadstead:PutProject",

@@ -1,6 +1,6 @@
 //! Grants what users and roles did before 0.6.0 without a permission, so that their deployments and schedules keep working.
 //!
-//! The leader does this once. It writes only commands that 0.5.0 knows, so it need not wait for the other servers.
+//! The leader does this until no server of 0.5.0 remains. It only adds policies, so those servers can still take over.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,6 @@ use roadstead_core::state::document::{self, DocumentKind};
 use roadstead_core::state::principal::{Principal, Session};
 use roadstead_core::state::role::RoleChange;
 use roadstead_core::state::service::ServiceStatus;
-use roadstead_core::state::settings::SettingChange;
 use roadstead_core::{ClusterState, Command};
 use roadstead_proto::ecs::RunTaskRequest;
 use serde_json::{Value, json};
@@ -37,24 +36,28 @@ struct Use<'a> {
 }
 
 pub(crate) fn decide(state: &ClusterState) -> Vec<Command> {
-    if state.settings.has_upgrade_grants {
+    if state.settings.has_safe_defaults {
         return Vec::new();
     }
     let uses = uses(state);
-    let policy_for = |principal| {
+    let policy_for = |principal, policies: &BTreeMap<String, String>| {
         let author = permission::author(state, &principal, None);
-        policy(grants(state, &author, &uses))
+        extended(policies.get(POLICY), grants(state, &author, &uses))
     };
 
     let mut commands = Vec::new();
     for mut user in document::readable::<User>(state) {
-        if let Some(policy) = policy_for(Principal::User(user.name.clone())) {
+        if let Some(policy) = policy_for(Principal::User(user.name.clone()), &user.inline_policies)
+        {
             user.inline_policies.insert(POLICY.to_owned(), policy);
             commands.extend(document::replacement(state, &user.name, &user));
         }
     }
     for role in state.roles.values() {
-        if let Some(document) = policy_for(Principal::Session(Session::new(role, String::new()))) {
+        if let Some(document) = policy_for(
+            Principal::Session(Session::new(role, String::new())),
+            &role.inline_policies,
+        ) {
             commands.push(Command::ChangeRole {
                 name: role.name.clone(),
                 change: RoleChange::PutPolicy {
@@ -64,11 +67,6 @@ pub(crate) fn decide(state: &ClusterState) -> Vec<Command> {
             });
         }
     }
-
-    // Last, so that the next leader repeats an interrupted pass.
-    commands.push(Command::ChangeSetting(SettingChange::StrictPermissions(
-        true,
-    )));
     commands
 }
 
@@ -143,6 +141,7 @@ fn grants(state: &ClusterState, author: &Author, uses: &[Use<'_>]) -> Grants {
 /// Returns whether 0.5.0 did not ask for this permission, or gave it to every operator.
 fn was_free(state: &ClusterState, need: &Permission, is_operator: bool) -> bool {
     match need.action.as_str() {
+        _ if state.settings.had_strict_permissions => need.is_cluster_boundary,
         PASS_ROLE => is_operator,
         PULL_IMAGE => true,
         USE_HOST if need.resource.ends_with(":host/nfs") => !stores_file_systems_on_nfs(state),
@@ -169,13 +168,22 @@ fn granted_resource(need: &Permission) -> String {
     }
 }
 
-fn policy(grants: Grants) -> Option<String> {
-    let statements = Vec::from_iter(grants.into_iter().map(|((action, cluster), resources)| {
+/// Returns the policy with the grants added, or `None` if it has them all.
+fn extended(policy: Option<&String>, grants: Grants) -> Option<String> {
+    let earlier = policy
+        .and_then(|text| serde_json::from_str::<Value>(text).ok())
+        .unwrap_or_default();
+    let earlier = earlier["Statement"]
+        .as_array()
+        .map_or(&[][..], Vec::as_slice);
+
+    let statements = grants.into_iter().map(|((action, cluster), resources)| {
         // A registration names no cluster, and starts nothing.
         let condition =
             json!({"ArnEqualsIfExists": {"ecs:cluster": cluster.as_deref().unwrap_or("*")}});
         json!({"Effect": "Allow", "Action": action, "Resource": resources, "Condition": condition})
-    }));
-    (!statements.is_empty())
-        .then(|| json!({"Version": "2012-10-17", "Statement": statements}).to_string())
+    });
+    let added = Vec::from_iter(statements.filter(|statement| !earlier.contains(statement)));
+    let all = [earlier, &added].concat();
+    (!added.is_empty()).then(|| json!({"Version": "2012-10-17", "Statement": all}).to_string())
 }

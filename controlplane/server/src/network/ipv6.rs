@@ -7,6 +7,8 @@ use roadstead_core::ClusterState;
 use roadstead_proto::lb::Table;
 
 const ALL_OF_IPV6: &str = "::/0";
+/// Every address of a client except `::1`, which `curl localhost` tries first.
+const REMOTE_IPV6: [&str; 3] = ["64:ff9b::/32", "2000::/3", "fc00::/6"];
 
 pub(super) fn restrict(table: &mut Table, state: &ClusterState) {
     let arns = state.arns();
@@ -17,9 +19,12 @@ pub(super) fn restrict(table: &mut Table, state: &ClusterState) {
     let ipv4_only = BTreeSet::from_iter(ipv4_only.map(|listener| arns.listener(&listener.id)));
 
     for listener in &mut table.listeners {
-        if ipv4_only.contains(&listener.listener_arn) || means_everyone(&listener.denied_source_ips)
-        {
+        if means_everyone(&listener.denied_source_ips) {
             listener.denied_source_ips.push(ALL_OF_IPV6.to_owned());
+        } else if ipv4_only.contains(&listener.listener_arn) {
+            listener
+                .denied_source_ips
+                .extend(REMOTE_IPV6.map(str::to_owned));
         }
 
         // A rule that only forwards admits its clients, so it must not match more of them.

@@ -8,10 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_core::ClusterState;
-use roadstead_core::arn;
 use roadstead_core::id::TaskId;
 use roadstead_core::release::variables;
-use roadstead_core::state::document::project::is_sealed_value;
+use roadstead_core::state::document::project::sealed_hash;
 use roadstead_core::state::environment_file::object;
 use roadstead_core::state::secret::Source;
 use roadstead_core::state::task::Task;
@@ -187,7 +186,7 @@ fn is_overridden(task: Option<&Task>, container: &ContainerDefinition, variable:
         .iter()
         .flat_map(|own| own.secret_templates.get(variable));
     names.any(|(name, _)| name == variable)
-        && (secrets.any(|secret| is_sealed_value(arn::short_name(secret.value_from())))
+        && (secrets.any(|secret| sealed_hash(secret.value_from()).is_some())
             || templates.any(|template| sealed::hashes(template).next().is_some()))
 }
 

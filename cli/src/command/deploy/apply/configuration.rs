@@ -15,6 +15,7 @@ use roadstead_core::state::release::configuration::{
 };
 use roadstead_project::variables::template::escape;
 use roadstead_project::variables::{FILES_INPUT, Variables, key};
+use serde_json::Value;
 
 use super::git;
 use super::target::Target;
@@ -90,21 +91,45 @@ pub(super) async fn withhold_production(
     })
 }
 
-/// Rejects a preview that would read an untracked `env_file`, because that is production's too.
-pub(super) fn check_preview_files(
+/// Gives a preview `NAME.preview` in place of a secret's file. Rejects any other untracked secret or `env_file`, which is production's too.
+pub(super) fn use_preview_files(
     sources: &Sources,
     recorded: &Configuration,
+    document: &mut Value,
 ) -> Result<(), Error> {
-    let is_own = |name: &&String| {
-        *name == ".env" || name.ends_with(".preview") || !sources.folder.join(name).is_file()
-    };
-    let mut others = recorded.env_files.keys().filter(|name| !is_own(name));
-    match others.find(|name| !git::tracks(&sources.folder, &sources.folder.join(name))) {
-        Some(name) => Err(Error::InvalidInput(format!(
-            "a preview gets none of production's values, and {name} is not in Git\nhint: put the preview's own values in {name}.preview"
-        ))),
-        None => Ok(()),
+    let env_files = recorded.env_files.keys().filter(|name| *name != ".env");
+    let mut files = Vec::from_iter(env_files.map(|name| sources.folder.join(name)));
+
+    let secrets = document.get_mut("secrets").and_then(Value::as_object_mut);
+    for file in secrets
+        .into_iter()
+        .flatten()
+        .filter_map(|(_, secret)| secret.get_mut("file"))
+    {
+        let path = file.as_str().unwrap_or_default().to_owned();
+        let own = format!("{path}.preview");
+        match Path::new(&own).is_file() {
+            true => *file = own.into(),
+            false => files.push(path.into()),
+        }
     }
+
+    files.retain(|file| {
+        file.is_file()
+            && file
+                .extension()
+                .is_none_or(|extension| extension != "preview")
+    });
+    let Some(file) = files
+        .iter()
+        .find(|file| !git::tracks(&sources.folder, file))
+    else {
+        return Ok(());
+    };
+    let name = file.strip_prefix(&sources.folder).unwrap_or(file).display();
+    Err(Error::InvalidInput(format!(
+        "a preview gets none of production's values, and {name} is not in Git\nhint: put the preview's own values in {name}.preview"
+    )))
 }
 
 impl Stored {

@@ -325,14 +325,14 @@ impl Deployed {
         context.boundary.add_live(&live.paths);
         let inherited = Vec::from_iter(self.inherited.iter().map(String::as_str));
         let Loaded {
-            model,
+            mut model,
             configuration,
             secrets,
             repeated,
         } = variables::load(sources, &mut context, &settings.secrets, &inherited)?;
         Box::pin(values::check_unchanged(connection, &target.name, &repeated)).await?;
         if sources.previews_production() {
-            configuration::check_preview_files(sources, &configuration)?;
+            configuration::use_preview_files(sources, &configuration, &mut model.document)?;
         }
         context
             .used_secrets

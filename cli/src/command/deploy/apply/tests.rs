@@ -229,7 +229,7 @@ fn pruning_does_not_delete_a_rule_with_a_login() {
         });
     }
     let changes = plan(&project(SHOP), &found, true);
-    let text = plan::problems(&changes).concat();
+    let text = plan::problems(&Spec::default(), &changes).concat();
     assert!(
         text.contains(
             "would remove a login: add the rule to the file, or run `ctl rule delete shop:80:20`"
@@ -340,7 +340,7 @@ fn a_port_of_a_compose_file_opens_when_it_is_no_longer_for_its_host_alone() {
 fn what_cannot_be_changed_says_what_to_do_instead() {
     let other_port = SHOP.replace("containerPort: 80}]\ntarget", "containerPort: 81}]\ntarget");
     let plan = plan(&project(&other_port), &found(), false);
-    let error = plan::problems(&plan).concat();
+    let error = plan::problems(&Spec::default(), &plan).concat();
     assert!(error.contains("ctl service delete web --force"), "{error}");
 }
 
@@ -366,7 +366,7 @@ loadBalancers: [{name: shop, listeners: [{port: 80}]}]
 #[test]
 fn a_resource_stands_in_a_file_once() {
     let twice = format!("{SHOP}taskDefinitions: [{{family: web}}]\n");
-    let error = plan::problems(&plan(&project(&twice), &found(), false)).concat();
+    let error = plan::problems(&Spec::default(), &plan(&project(&twice), &found(), false)).concat();
     assert!(
         error.ends_with("task definition web is defined twice in the file"),
         "{error}"

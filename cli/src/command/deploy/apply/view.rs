@@ -335,11 +335,16 @@ fn seal(
 pub(super) fn definitions(project: &Project) -> serde_json::Value {
     let mut definitions = project.task_definitions.clone();
     let is_sealed = project.is_up && seal(project, &mut definitions).is_ok();
+    for definition in &mut definitions {
+        sealed::mask_commands(
+            &mut definition.container_definitions,
+            &mut definition.volumes,
+        );
+    }
     for container in definitions
         .iter_mut()
         .flat_map(|definition| &mut definition.container_definitions)
     {
-        sealed::mask_command(container);
         if is_sealed {
             continue;
         }

@@ -7,6 +7,7 @@ use roadstead_client::proto::ecs::{
     ContainerDefinition, DescribeTaskDefinitionResponse, PortMapping,
     RegisterTaskDefinitionRequest, Tag, ecs_rpc,
 };
+use roadstead_project::variables::sealed;
 
 use crate::command::deploy::service::revision;
 use crate::command::deploy::task::run::size::Size;
@@ -136,20 +137,16 @@ impl Edits {
 
     fn change_environment(&self, container: &mut ContainerDefinition) -> Result<(), Error> {
         for name in &self.unset {
-            let Some(at) = container
-                .environment
-                .iter()
-                .position(|variable| variable.name() == name)
-            else {
+            if !sealed::remove_variable(container, name) {
                 return Err(Error::InvalidInput(format!(
                     "--unset-env: container {} does not set {name} in its `environment`",
                     container.name()
                 )));
-            };
-            container.environment.remove(at);
+            }
         }
         for text in &self.environment {
             let variable = variable(text, |name| std::env::var(name).ok())?;
+            sealed::remove_variable(container, variable.name());
             if container
                 .secrets
                 .iter()
@@ -160,9 +157,6 @@ impl Edits {
                     variable.name()
                 )));
             }
-            container
-                .environment
-                .retain(|existing| existing.name != variable.name);
             container.environment.push(variable);
         }
         Ok(())

@@ -144,6 +144,13 @@ pub fn is_sealed_value(hash: &str) -> bool {
     hash.starts_with(SEALED_VALUE) && uploader(&format!("/files/{hash}")).is_some()
 }
 
+/// Returns the hash in the name of a secret that holds a sealed value.
+#[must_use]
+pub fn sealed_hash(secret: &str) -> Option<&str> {
+    let (_, hash) = secret.split_once("/files/")?;
+    is_sealed_value(hash).then_some(hash)
+}
+
 /// Deletes the uploads that are a day old, and that no recent revision, schedule, service, variable or stored release needs.
 #[must_use]
 pub fn unused_uploads(state: &ClusterState, now: Timestamp) -> Vec<Command> {
@@ -204,7 +211,7 @@ pub fn unused_uploads(state: &ClusterState, now: Timestamp) -> Vec<Command> {
     old.filter(|name| {
         uploader(name.as_str()).is_some_and(|slug| slugs.contains(slug))
             && !used.contains(name.as_str())
-            && !values.contains(crate::arn::short_name(name.as_str()))
+            && !sealed_hash(name.as_str()).is_some_and(|hash| values.contains(hash))
     })
     .map(|name| Command::DeleteSecret {
         name: name.clone(),

@@ -1,11 +1,14 @@
 //! Resolves `valueFrom` to a secret or parameter, by name, local ARN or original AWS ARN.
 
+use std::sync::Arc;
+
 use super::{CURRENT, Secret};
-use crate::arn::secret_suffix;
-use crate::id::{ParameterName, SecretName, ServiceId};
+use crate::arn::{self, secret_suffix};
+use crate::id::{Family, ParameterName, SecretName};
 use crate::state::sealed::Sealed;
 use crate::state::secret::SecretVersion;
-use crate::state::service::{Deployment, ServiceStatus};
+use crate::state::service::ServiceStatus;
+use crate::state::task_definition::TaskDefinition;
 use crate::{ClusterState, advice};
 
 /// The path under which Parameter Store shows the secrets of Secrets Manager.
@@ -106,23 +109,45 @@ impl ClusterState {
         }
     }
 
-    /// Returns an active service that could not start its tasks without a secret. This scans all services.
+    /// Names an active service, a schedule or a listener that would fail without a secret. This scans all of them.
     #[must_use]
-    pub fn service_needing(&self, name: &SecretName) -> Option<&ServiceId> {
+    pub fn user_of_secret(&self, name: &SecretName) -> Option<String> {
         let is_secret = |reference: &str| matches!(self.value_source(reference), Ok(Source::Secret { secret, .. }) if secret.name == *name);
-        let needs_secret = |deployment: &Deployment| {
-            self.task_definitions
-                .get(&deployment.task_definition)
-                .into_iter()
-                .flat_map(|definition| &definition.content.containers)
-                .any(|container| container.secret_references().any(is_secret))
+        let needs_secret = |definition: &Arc<TaskDefinition>| {
+            let mut containers = definition.content.containers.iter();
+            containers.any(|container| container.secret_references().any(is_secret))
         };
 
-        self.services
-            .values()
-            .filter(|service| service.status == ServiceStatus::Active)
-            .find(|service| service.deployments.iter().any(needs_secret))
-            .map(|service| &service.id)
+        let service = self.services.values().find(|service| {
+            let mut revisions = service
+                .deployments
+                .iter()
+                .filter_map(|deployment| self.task_definitions.get(&deployment.task_definition));
+            service.status == ServiceStatus::Active && revisions.any(needs_secret)
+        });
+        let schedule = self.schedules.iter().find(|(_, schedule)| {
+            let request: serde_json::Value = schedule.request.parse().unwrap_or_default();
+            let named = arn::short_name(request["taskDefinition"].as_str().unwrap_or_default());
+            let (family, number) = named.split_once(':').unwrap_or((named, ""));
+            let revision = self.usable_task_definition(&Family::new(family), number.parse().ok());
+            schedule.next.is_some() && revision.is_ok_and(needs_secret)
+        });
+        let listener = self.listeners.values().find(|listener| {
+            let mut conditions = listener.rules.iter().flat_map(|(_, rule)| &rule.conditions);
+            conditions.any(|condition| {
+                condition
+                    .secret()
+                    .is_some_and(|secret| secret.name == name.as_str())
+            })
+        });
+
+        let service =
+            service.map(|own| format!("Service {} in cluster {}", own.id.service, own.id.cluster));
+        let schedule =
+            schedule.map(|(id, _)| format!("Schedule {} in cluster {}", id.name, id.cluster));
+        service
+            .or(schedule)
+            .or(listener.map(|own| format!("The listener on port {}", own.port)))
     }
 
     /// Finds a secret by name or ARN, with or without AWS's random suffix.

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
+use std::num::NonZeroU16;
 
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +18,8 @@ use crate::resources::Protocol;
 pub const TEMPLATE_SECRET: &str = "ROADSTEAD_SECRET_";
 /// In `extraHosts`, stands for the task's host.
 pub const HOST_GATEWAY: &str = "host-gateway";
+/// A container's label with the only TCP ports of its task that the other tasks of its networks can connect to.
+pub const NETWORK_PORTS_LABEL: &str = "roadstead.network-ports";
 pub const MAX_HOST_PORTS: usize = 1024;
 const MAX_ENTRIES: usize = 100;
 const MAX_EXPANDED_BYTES: usize = 128 << 10;
@@ -164,6 +167,33 @@ impl ContainerDefinition {
 }
 
 impl NewTaskDefinition {
+    /// Returns the values of [`NETWORK_PORTS_LABEL`].
+    pub fn network_ports(&self) -> impl Iterator<Item = &str> {
+        let labels = self
+            .containers
+            .iter()
+            .map(|container| &container.docker_labels);
+        labels.filter_map(|labels| labels.get(NETWORK_PORTS_LABEL).map(String::as_str))
+    }
+
+    /// Checks Roadstead's labels. It is separate from `check`, because stored revisions can have any label.
+    ///
+    /// # Errors
+    /// Fails if a label has a value that would not take effect.
+    pub fn check_labels(&self) -> Result<(), Rejection> {
+        let is_port = |port: &str| port.trim().parse::<NonZeroU16>().is_ok();
+        let first = self.network_ports().next();
+        if self
+            .network_ports()
+            .any(|ports| Some(ports) != first || !ports.split(',').all(is_port))
+        {
+            return Err(Rejection::client(format!(
+                "The label {NETWORK_PORTS_LABEL} must list TCP ports, such as 8333,9000, and be equal on all containers that have it."
+            )));
+        }
+        self.check_priority()
+    }
+
     #[must_use]
     pub fn has_extensions(&self) -> bool {
         self.extensions.is_some() || self.container_extensions().next().is_some()

@@ -9,7 +9,7 @@ mod inventory;
 mod protocol;
 pub(crate) mod release;
 pub(crate) mod removal;
-mod sealed;
+pub(in crate::api) mod sealed;
 mod status;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -254,7 +254,8 @@ async fn get(
     );
     let secrets = secrets.into_iter().filter(|secret| {
         let variable = secret.as_str().strip_prefix(&prefixes[0]);
-        variable.is_none_or(|variable| variables.contains_key(variable))
+        state.secrets[*secret].delete_at.is_none()
+            && variable.is_none_or(|variable| variables.contains_key(variable))
     });
     Ok(wire::GetProjectResponse {
         secrets: secrets.map(ToString::to_string).collect(),

@@ -21,8 +21,6 @@ use crate::network::named::memberships;
 const HOSTS: &str = "network:hosts";
 /// Allows every outbound connection.
 const OUTBOUND: &str = "network:outbound";
-/// A container's label with the only TCP ports of its task that the other tasks of its networks can connect to.
-const PORTS_LABEL: &str = "roadstead.network-ports";
 
 impl SecurityGroups {
     /// Adds the groups of a task's networks, and returns the groups that the task is a member of.
@@ -100,13 +98,12 @@ fn rules_id(task: &Task, network: &NetworkMembership, ports: Option<&str>) -> St
 }
 
 fn listed_ports<'a>(state: &'a ClusterState, task: &Task) -> Option<&'a str> {
-    let mut containers = state
+    state
         .task_definitions
         .get(&task.task_definition)?
         .content
-        .containers
-        .iter();
-    containers.find_map(|container| container.docker_labels.get(PORTS_LABEL).map(String::as_str))
+        .network_ports()
+        .next()
 }
 
 fn network_rules(members: &str, ports: Option<&str>) -> Vec<SecurityGroupRule> {

@@ -28,7 +28,11 @@ fn replan(fields: &str) -> (Vec<Change>, Vec<String>) {
 #[test]
 fn a_job_does_not_replace_a_serving_service_without_prune() {
     let (changes, _) = replan("x-roadstead: {release: true}");
-    assert!(plan::problems(&changes).concat().contains("--prune"));
+    assert!(
+        plan::problems(&Spec::default(), &changes)
+            .concat()
+            .contains("--prune")
+    );
 }
 
 #[test]

@@ -13,7 +13,7 @@ use roadstead_core::state::document::user::OperatorRole::Operator;
 use roadstead_core::state::keys::RevisionKey;
 use roadstead_core::state::task_definition::NewTaskDefinition;
 use roadstead_core::{Cause, ClusterState, Command, Rejection};
-use roadstead_project::variables::sealed::mask_command;
+use roadstead_project::variables::sealed::mask_commands;
 use roadstead_proto::ecs::{
     DeregisterTaskDefinitionRequest, DeregisterTaskDefinitionResponse,
     DescribeTaskDefinitionRequest, DescribeTaskDefinitionResponse,
@@ -40,7 +40,7 @@ pub(super) async fn register(
     let mut definition = parsed(request)?;
     inheritance::inherit(api, &*api.read().await?, &mut definition)?;
     definition.check()?;
-    definition.check_priority()?;
+    definition.check_labels()?;
     definition.resolve_file_systems(&api.newest())?;
     definition
         .empty_fields
@@ -94,7 +94,7 @@ pub(in crate::api) fn checked(
 ) -> Result<NewTaskDefinition, Rejection> {
     let definition = parsed(request)?;
     definition.check()?;
-    definition.check_priority()?;
+    definition.check_labels()?;
     Ok(definition)
 }
 
@@ -147,10 +147,7 @@ pub(super) async fn describe(
 
     let mut described = convert::to_proto(&state.arns(), found);
     if !may_change(api, &state, &found.id) {
-        described
-            .container_definitions
-            .iter_mut()
-            .for_each(mask_command);
+        mask_commands(&mut described.container_definitions, &mut described.volumes);
     }
     Ok(DescribeTaskDefinitionResponse {
         task_definition: Some(in_dialect(api, described)),

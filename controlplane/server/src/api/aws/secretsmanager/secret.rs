@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use roadstead_core::id::SecretName;
 use roadstead_core::state::document::kms::KmsKey;
+use roadstead_core::state::document::project::sealed_hash;
 use roadstead_core::state::sealed::MAX_VALUE_BYTES;
 use roadstead_core::state::secret::{CURRENT, Secret, SecretProtection, SecretVersion};
 use roadstead_core::state::tagged::TaggedResource;
@@ -24,6 +25,7 @@ use roadstead_proto::secretsmanager::{
 use crate::api::Api;
 use crate::api::aws::kms;
 use crate::api::page::{PaginationParams, page};
+use crate::api::roadstead::project::sealed::RESERVED_NAME;
 use crate::convert::{given, seconds, secret as convert};
 use crate::error::ApiError;
 use crate::{clock, id, sealing};
@@ -44,6 +46,9 @@ pub(super) async fn create(
     request: CreateSecretRequest,
 ) -> Result<CreateSecretResponse, ApiError> {
     let name = SecretName::new(given(request.name.as_deref(), "Name")?);
+    if sealed_hash(name.as_str()).is_some() && !api.context.is_planned {
+        return Err(Rejection::invalid(RESERVED_NAME).into());
+    }
     let token = version_id(request.client_request_token)?;
     if let Ok(known) = api.read().await?.secret(&name) {
         known.check_name_is_free()?;
@@ -281,13 +286,11 @@ pub(super) async fn delete(
 }
 
 fn check_unused(state: &ClusterState, name: &SecretName) -> Result<(), Rejection> {
-    let Some(service) = state.service_needing(name) else {
+    let Some(user) = state.user_of_secret(name) else {
         return Ok(());
     };
-    let message = format!(
-        "Service {} in cluster {} needs secret {name}. Deploy the service without the secret, or delete the service first.",
-        service.service, service.cluster
-    );
+    let message =
+        format!("{user} needs secret {name}. Deploy it without the secret, or delete it first.");
     Err(Rejection::new(Exception::InvalidRequestException, message))
 }
 

@@ -1,5 +1,6 @@
 //! Calls an operation that deletes a resource of a project, on behalf of the current caller.
 
+use roadstead_core::id::SecretName;
 use roadstead_core::state::schedule::ScheduleId;
 use roadstead_core::{Command, Rejection};
 use roadstead_proto::console::RemoveVolumeRequest;
@@ -40,6 +41,11 @@ impl Call {
                     purge_copy: None,
                 };
                 volumes::remove(api, request).await.map(drop)
+            }
+            // The removal has kept a copy with the deleted volumes, and the next release may need the name.
+            "secretsmanager:DeleteSecret" => {
+                let name = SecretName::new(self.input["SecretId"].as_str().unwrap_or_default());
+                api.command(Command::DeleteSecret { name, due: None }).await
             }
             action => {
                 let operation =

@@ -207,7 +207,7 @@ impl Inventory<'_> {
             Kind::Files | Kind::Secret => state
                 .secrets
                 .get(&roadstead_core::id::SecretName::new(name))
-                .map(|_| json!({"SecretId": name, "ForceDeleteWithoutRecovery": true})),
+                .map(|_| json!({"SecretId": name})),
             Kind::Volume => state
                 .volumes
                 .get(&VolumeId {

@@ -13,6 +13,9 @@ use crate::api::Api;
 use crate::error::ApiError;
 use crate::{id, sealing};
 
+pub(in crate::api) const RESERVED_NAME: &str =
+    "This name is reserved for the sealed values of a project. Choose another one.";
+
 pub(super) fn sealer(spec: &mut Spec) -> Sealer {
     Sealer::new(spec.record.salt.get_or_insert_with(id::hex32))
 }
@@ -21,7 +24,8 @@ pub(super) fn sealer(spec: &mut Spec) -> Sealer {
 pub(super) fn store(state: &ClusterState, spec: &mut Spec, sealer: Sealer) {
     for (hash, value) in sealer.values {
         let name = secret_name(&spec.record.name, &hash);
-        if !state.secrets.contains_key(&SecretName::new(&name)) {
+        let stored = state.secrets.get(&SecretName::new(&name));
+        if stored.is_none_or(|secret| secret.delete_at.is_some()) {
             spec.new_secrets.push(CreateSecretRequest {
                 name: Some(name),
                 secret_string: Some(value),

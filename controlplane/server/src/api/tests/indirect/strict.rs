@@ -4,7 +4,6 @@ use roadstead_core::id::TaskId;
 use roadstead_core::state::document::{DocumentId, DocumentKind};
 use roadstead_core::state::principal::Principal;
 use roadstead_core::state::service::Service;
-use roadstead_core::state::settings::SettingChange;
 use roadstead_core::{Command, arn};
 use roadstead_proto::console::{
     hosts_rpc, image_registry_rpc, membership_rpc, operators_rpc, settings_rpc,
@@ -571,18 +570,15 @@ async fn the_upgrade_grants_what_the_services_of_a_users_cluster_use_and_doctor_
         .assert_fails(&owner, &register, "iam:PassRole")
         .await;
 
-    let as_stored_by_0_5_0 = Command::ChangeSetting(SettingChange::StrictPermissions(false));
-    fixture
-        .server
-        .api
-        .command(as_stored_by_0_5_0)
-        .await
-        .unwrap();
-    fixture
-        .wait_for("the grants", |state| {
-            state.settings.has_upgrade_grants.then_some(())
-        })
-        .await;
+    let grants = |had_strict_permissions| {
+        let mut state = roadstead_core::ClusterState::clone(&fixture.server.api.newest());
+        state.settings.has_safe_defaults = false;
+        state.settings.had_strict_permissions = had_strict_permissions;
+        crate::effects::upgrade::decide(&state)
+    };
+    assert_eq!(grants(true), []);
+    fixture.server.api.write_all(grants(false)).await.unwrap();
+    assert_eq!(grants(false), []);
 
     fixture.call(&owner, &register).await.unwrap();
     let update = json!({"cluster": "prod", "service": "api", "taskDefinition": "app:2"});

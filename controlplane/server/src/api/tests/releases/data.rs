@@ -127,6 +127,22 @@ async fn a_database_whose_newer_image_crashes_is_not_rolled_back() {
 }
 
 #[tokio::test]
+async fn a_database_that_a_job_has_converted_is_not_rolled_back() {
+    let fixture = Fixture::with(with_upgrade_job("db=sql:15", "convert:15")).await;
+    fixture
+        .until(|state| state.settings.has_safe_defaults)
+        .await;
+
+    fixture
+        .release(
+            with_upgrade_job("db=sql:missing", "convert:16"),
+            "ROLLED_BACK",
+        )
+        .await;
+    assert_eq!(fixture.services(), "db=sql:missing");
+}
+
+#[tokio::test]
 async fn a_service_with_a_volume_keeps_its_host_name_through_releases_and_a_rename() {
     let fixture = Fixture::start().await;
     fixture
@@ -178,6 +194,10 @@ async fn an_empty_volume_does_not_take_the_place_of_one_with_data() {
         let error = fixture.submit(with_new_volume(services)).await.unwrap_err();
         assert!(error.message().contains("`name: data`"), "{error}");
     }
+
+    let replicas = File::new("db=sql:15").set("/spec/services/0/desiredCount", json!(2));
+    let error = fixture.submit(replicas).await.unwrap_err();
+    assert!(error.message().contains("run one replica"), "{error}");
 
     for file in [with_both_volumes("db=sql:15"), with_new_volume("db=sql:15")] {
         fixture.release(file, "SUCCEEDED").await;

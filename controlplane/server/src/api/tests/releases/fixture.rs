@@ -3,6 +3,7 @@
 //! | Tag | Service | Job |
 //! |---|---|---|
 //! | `crash` | exits with code 1 | exits with code 1 |
+//! | `missing` | fails to start | fails to start |
 //! | `slow` | never becomes healthy while the fixture holds it | runs while the fixture holds it |
 //! | `moving` | becomes healthy, with a different digest for each revision | |
 //! | any other | becomes healthy | exits with code 0 |
@@ -314,7 +315,7 @@ impl Fixture {
         let is_held = tag == "slow" && self.holds_slow_tasks.get();
         let (last_status, health) = match task.last_status {
             LastStatus::Stopped => return None,
-            _ if task.desired_status == DesiredStatus::Stopped => {
+            _ if task.desired_status == DesiredStatus::Stopped || tag == "missing" => {
                 (LastStatus::Stopped, task.health)
             }
             status if status < LastStatus::Running => (LastStatus::Running, HealthStatus::Unknown),
@@ -363,7 +364,10 @@ impl Fixture {
                 started: task.times.started.or(Some(at)),
                 ..TaskTimes::default()
             },
-            stop_code: has_stopped.then_some(StopCode::EssentialContainerExited),
+            stop_code: has_stopped.then_some(match tag {
+                "missing" => StopCode::TaskFailedToStart,
+                _ => StopCode::EssentialContainerExited,
+            }),
             stopped_reason: has_stopped.then(|| "Essential container in task exited".to_owned()),
             address: None,
             ports: None,

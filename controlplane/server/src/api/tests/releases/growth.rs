@@ -314,11 +314,11 @@ async fn ten_times_as_many_sites_cause_no_more_work() {
 }
 
 #[tokio::test]
-#[ignore = "creates 2,000 sites: `make test-long`"]
+#[ignore = "creates almost 2,000 sites, the limit of projects and previews together: `make test-long`"]
 async fn two_thousand_sites_cause_no_more_work_than_two_hundred() {
     compare(
         "two_thousand_sites_cause_no_more_work_than_two_hundred",
-        200,
+        198,
     )
     .await;
 }

@@ -141,6 +141,26 @@ async fn a_changed_value_is_a_release_that_a_rollback_undoes() {
 }
 
 #[tokio::test]
+async fn a_checkout_that_uses_the_stored_env_file_does_not_unseal_it() {
+    let file = |source: Value| {
+        let configuration = json!({
+            "inputs": {"PASSWORD": {"template": "first-password", "origin": "EnvFile"}},
+            "env_files": {".env": [["PASSWORD", "first-password"]]},
+            "containers": {"web/app": {"receives": "Unmentioned", "templates": {"PASSWORD": "${PASSWORD}"}}},
+            "source": source,
+        });
+        shop("first-password").set("/spec/configuration", configuration.to_string().into())
+    };
+    let fixture = Fixture::with(file(json!({"env_files": [".env"], "checkout": "laptop"}))).await;
+
+    fixture
+        .submit(file(json!({"env_files": [".env"]})))
+        .await
+        .unwrap();
+    assert!(!is_stored(&fixture, "first-password"));
+}
+
+#[tokio::test]
 async fn a_value_in_a_command_is_hidden_from_plans_and_viewers() {
     let with_command = |password: &str| {
         shop(password)

@@ -76,6 +76,23 @@ async fn a_preview_in_another_cluster_is_restricted_and_keeps_its_password() {
 }
 
 #[tokio::test]
+async fn a_rollback_does_not_open_a_preview() {
+    let fixture = Fixture::with(project("shop", &[], json!({}))).await;
+    for is_public in [true, false] {
+        let site = json!({"preview": "pr", "production": "shop", "is_public": is_public});
+        let file = project("shop-pr", &[], site).set("/spec/project/previewOf", json!("shop"));
+        fixture.submit(file).await.unwrap();
+        fixture
+            .until(|state| !state.releases.has(ReleaseKey::Active))
+            .await;
+    }
+
+    let admin = Principal::Operator("operator".to_owned());
+    let rollback = File::rollback(None).set("/rollback/project", json!("shop-pr"));
+    rejects(&fixture, &admin, rollback, "would admit more clients").await;
+}
+
+#[tokio::test]
 async fn a_client_cannot_write_the_listeners_of_a_preview_or_an_environment() {
     let fixture = Fixture::start().await;
     let admin = Principal::Operator("operator".to_owned());

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use roadstead_core::ClusterState;
-use roadstead_core::id::{LoadBalancerName, ServiceId, ServiceName, TargetGroupName};
+use roadstead_core::id::{LoadBalancerName, SecretName, ServiceId, ServiceName, TargetGroupName};
 use roadstead_core::state::document::project::JOB_STARTED_BY;
 use roadstead_project::Action;
 use roadstead_proto::acm::acm_rpc;
@@ -10,7 +10,9 @@ use roadstead_proto::console::{DeleteScheduleRequest, projects_rpc, schedules_rp
 use roadstead_proto::ecs::{self, ecs_rpc};
 use roadstead_proto::elb::{self, elb_rpc};
 use roadstead_proto::rpc::{Message, Unary};
-use roadstead_proto::secretsmanager::secrets_manager_rpc;
+use roadstead_proto::secretsmanager::{
+    PutSecretValueRequest, RestoreSecretRequest, secrets_manager_rpc,
+};
 use tonic::Status;
 
 use super::super::inventory;
@@ -62,6 +64,13 @@ fn calls(client: &Client, name: &str, action: Action) -> Vec<Call> {
         (method.0.path, method.encode_request(request))
     }
     let (cluster, name) = (client.cluster(), Some(name.to_owned()));
+    let is_deleted = |name: &str| {
+        let state = client.api.newest();
+        state
+            .secrets
+            .get(&SecretName::new(name))
+            .is_some_and(|secret| secret.delete_at.is_some())
+    };
     vec![match action {
         Action::Keep
         | Action::Impossible(_)
@@ -82,6 +91,23 @@ fn calls(client: &Client, name: &str, action: Action) -> Vec<Call> {
                 ..Default::default()
             },
         ),
+        // The deleted value stays available as the previous version.
+        Action::CreateSecret(request) if is_deleted(request.name()) => {
+            let restore = RestoreSecretRequest {
+                secret_id: name.clone(),
+            };
+            let put = PutSecretValueRequest {
+                secret_id: name,
+                client_request_token: request.client_request_token,
+                secret_binary: request.secret_binary,
+                secret_string: request.secret_string,
+                version_stages: Vec::new(),
+            };
+            return vec![
+                call(&secrets_manager_rpc::RestoreSecret, &restore),
+                call(&secrets_manager_rpc::PutSecretValue, &put),
+            ];
+        }
         Action::CreateSecret(request) => call(&secrets_manager_rpc::CreateSecret, &request),
         Action::PutSecret(request) => call(&secrets_manager_rpc::PutSecretValue, &request),
         Action::RestoreSecret(request) => {

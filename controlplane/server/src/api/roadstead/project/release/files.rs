@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_core::ClusterState;
 use roadstead_core::release::variables::secrets;
+use roadstead_core::state::document::project::sealed_hash;
 use roadstead_core::state::document::project::{Project, variables_prefix};
 use roadstead_core::state::release::ProjectId;
 use roadstead_core::state::release::configuration::{
     Configuration, Receives, SecretChange, Variable, VariableChange,
 };
+use roadstead_project::variables::sealed::{Sealer, has_sealed_file};
 use roadstead_project::variables::template::references;
 use roadstead_project::variables::{self, Variables, container};
 use roadstead_project::{Spec, source};
@@ -51,6 +53,13 @@ pub(super) async fn configure(
         )));
     }
     check_kind(&record, spec)?;
+    if spec
+        .new_secrets
+        .iter()
+        .any(|secret| sealed_hash(secret.name()).is_some())
+    {
+        return Err(invalid(sealed::RESERVED_NAME));
+    }
 
     let mut logins = BTreeMap::new();
     if let Some(text) = text.filter(|_| !id.name.is_empty()) {
@@ -70,7 +79,7 @@ pub(super) async fn configure(
             intent.concerns = concerns(client, spec, &record, &old, &new).await?;
             intent
                 .concerns
-                .extend(outside_clients::concern(&state, &id, spec));
+                .extend(outside_clients::concern(&client.api, &id, spec).await?);
         }
         // The file that has supplied unchanged values stays their origin, so that its next edit raises no concern.
         if source::changed_file_values(&old, &new).is_empty()
@@ -81,9 +90,14 @@ pub(super) async fn configure(
             source.checkout.clone_from(&earlier.checkout);
         }
 
+        // A checkout that lacks a file gets the stored copy, or a preview that of its environment. It cannot tell whether Git tracks it.
+        let mut sealer = sealed::sealer(spec);
+        sealer.seals_files = spec.record.preview_of.is_some()
+            || stored.is_some_and(|stored| has_sealed_file(stored));
         apply_variables(
             &state,
             spec,
+            sealer,
             &mut new,
             secrets(&state, &id).into_keys().collect(),
         )?;
@@ -198,10 +212,10 @@ pub(super) fn write_secret(
 fn apply_variables(
     state: &ClusterState,
     spec: &mut Spec,
+    mut sealer: Sealer,
     configuration: &mut Configuration,
     mut secrets: BTreeSet<String>,
 ) -> Result<(), Status> {
-    let mut sealer = sealed::sealer(spec);
     let (project, prefix) = (&spec.record.name, variables_prefix(&spec.record.name));
     let containers = spec
         .task_definitions

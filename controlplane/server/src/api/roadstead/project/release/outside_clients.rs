@@ -8,10 +8,18 @@ use roadstead_core::state::task_definition::NewTaskDefinition;
 use roadstead_core::state::task_definition::extensions::NetworkAccess;
 use roadstead_project::Spec;
 
-use super::super::deployed;
+use super::super::{deployed, sealed};
+use crate::api::Api;
+use crate::error::ApiError;
+use crate::launch::{resolve, scheduled};
 
-/// It sees only the names in other services' variables and commands.
-pub(super) fn concern(state: &ClusterState, id: &ProjectId, spec: &Spec) -> Option<String> {
+/// It sees only the names in the variables and commands of other services and schedules.
+pub(super) async fn concern(
+    api: &Api,
+    id: &ProjectId,
+    spec: &Spec,
+) -> Result<Option<String>, ApiError> {
+    let state = &*api.newest();
     let closes = |service: &&Service| {
         let Some(running) = definition(state, service) else {
             return false;
@@ -35,29 +43,62 @@ pub(super) fn concern(state: &ClusterState, id: &ProjectId, spec: &Spec) -> Opti
         closing.map(|service| format!("{}.{}.internal", service.id.service, id.cluster)),
     );
     if names.is_empty() {
-        return None;
+        return Ok(None);
     }
 
-    let is_client = |service: &&Service| {
-        let containers = definition(state, service)
-            .into_iter()
-            .flat_map(|own| &own.containers);
-        let mut texts = containers.flat_map(|container| {
-            container
-                .environment
-                .iter()
-                .map(|(_, value)| value)
-                .chain(&container.command)
-        });
-        service.status == ServiceStatus::Active
-            && project::owner(service) != Some(&id.name)
-            && texts.any(|text| names.iter().any(|name| text.contains(name)))
-    };
-    let clients = state.services.values().map(AsRef::as_ref).filter(is_client);
-    let clients = Vec::from_iter(clients.map(|service| service.id.to_string())).join(", ");
-    (!clients.is_empty()).then(|| {
+    let services = state.services.values().filter(|service| {
+        service.status == ServiceStatus::Active && project::owner(service) != Some(&id.name)
+    });
+    let services =
+        services.filter_map(|service| Some((service.id.to_string(), definition(state, service)?)));
+    let schedules = state.schedules.iter().filter_map(|(schedule, stored)| {
+        let request = scheduled::read(&stored.request).ok()?;
+        let revision = &state.task_definitions
+            [&resolve(state, request.task_definition.as_deref()).ok()?]
+            .content;
+        let is_own = spec
+            .task_definitions
+            .iter()
+            .any(|own| own.family() == revision.family.as_str());
+        (!is_own).then(|| (format!("schedule {}", schedule.name), revision))
+    });
+
+    let mut clients = Vec::new();
+    for (client, definition) in Vec::from_iter(services.chain(schedules)) {
+        let texts = texts(api, definition).await?;
+        if texts
+            .iter()
+            .any(|text| names.iter().any(|name| text.contains(name)))
+        {
+            clients.push(client);
+        }
+    }
+    let clients = clients.join(", ");
+    Ok((!clients.is_empty()).then(|| {
         format!("this release closes the project's network, which {clients} may use; share a named network with them, or publish a port")
-    })
+    }))
+}
+
+async fn texts(api: &Api, definition: &NewTaskDefinition) -> Result<Vec<String>, ApiError> {
+    let mut texts = Vec::new();
+    for container in &definition.containers {
+        let plain = container.environment.iter().map(|(_, value)| value);
+        let templates = container
+            .advanced
+            .extensions
+            .iter()
+            .flat_map(|own| own.secret_templates.values());
+        texts.extend(plain.chain(templates).chain(&container.command).cloned());
+
+        for secret in &container.advanced.secrets {
+            if let Some((owner, hash)) =
+                project::uploader(&secret.value_from).zip(project::sealed_hash(&secret.value_from))
+            {
+                texts.extend(sealed::read(api, owner, vec![hash]).await?.into_values());
+            }
+        }
+    }
+    Ok(texts)
 }
 
 fn definition<'a>(state: &'a ClusterState, service: &Service) -> Option<&'a NewTaskDefinition> {

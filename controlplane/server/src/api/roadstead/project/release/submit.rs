@@ -167,7 +167,7 @@ impl Submission {
             remarks: Vec::new(),
             problems: [
                 std::mem::take(&mut intent.problems),
-                plan::problems(&plan.changes),
+                plan::problems(&plan.spec, &plan.changes),
             ]
             .concat(),
             project: plan.spec.record.name.clone(),
