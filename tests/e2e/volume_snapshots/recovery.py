@@ -5,7 +5,18 @@ import re
 import subprocess
 from pathlib import Path
 
-from cluster import fault, files, host_of, on, shell, snapshot, start_counter, step, volumes_directory, wait_for_agent
+from cluster import (
+    fault,
+    files,
+    host_of,
+    on,
+    shell,
+    snapshot,
+    start_counter,
+    step,
+    volumes_directory,
+    wait_for_agent,
+)
 from harness import HOSTS, contains, ctl, eventually, query, run
 
 first, second = (Path(HOSTS[host]["data"]).parent for host in (0, 1))

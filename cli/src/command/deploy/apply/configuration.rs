@@ -64,7 +64,7 @@ pub(super) async fn fetch(target: &Target) -> Result<Stored, Error> {
     })
 }
 
-/// Keeps production's values in the shell from its preview, unless `--secret` names them.
+/// Keeps the shell's values of secret variables, and those of the previewed project, from a preview, unless `--secret` names them.
 pub(super) async fn withhold_production(
     target: &Target,
     sources: &mut Sources,

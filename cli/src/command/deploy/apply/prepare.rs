@@ -296,7 +296,7 @@ impl Deployed {
         mut sources: Sources,
         settings: &Settings,
     ) -> Result<Project, Error> {
-        if sources.previews_production() {
+        if self.target.preview.is_some() {
             let (secrets, named) = (&self.inherited, &settings.secrets);
             Box::pin(configuration::withhold_production(
                 &self.target,
