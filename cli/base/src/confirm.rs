@@ -19,7 +19,7 @@ pub fn ask(question: &str, yes: bool) -> Result<(), Error> {
     if yes || answer.trim().eq_ignore_ascii_case("yes") {
         return Ok(());
     }
-    Err(Error::InvalidInput(
-        "nothing was changed; pass --yes to confirm".to_owned(),
-    ))
+    Err(Error::InvalidInput(format!(
+        "nothing was changed. {question}? To confirm, pass --yes."
+    )))
 }

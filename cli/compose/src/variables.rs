@@ -117,6 +117,10 @@ pub fn load(
     if context.is_preview {
         check_preview(sources, &configuration, &missing)?;
         missing.clear();
+    } else if let [environment] = &sources.suffixes()[..]
+        && !sources.is_deployed()
+    {
+        check_first_release(sources, &configuration, environment)?;
     }
 
     // Production was deployed without them before, so it only gets the usual warning.
@@ -143,6 +147,27 @@ pub fn load(
         secrets,
         repeated,
     })
+}
+
+/// A database keeps the password of its first start, so an environment must not start without a value that `.env` has.
+fn check_first_release(
+    sources: &Sources,
+    configuration: &Configuration,
+    environment: &str,
+) -> Result<(), Error> {
+    let unset = configuration.source.iter().flat_map(|source| &source.unset);
+    let lost = Vec::from_iter(
+        unset
+            .filter(|name| sources.withheld.contains(*name))
+            .map(String::as_str),
+    );
+    if lost.is_empty() {
+        return Ok(());
+    }
+    Err(Error::InvalidInput(format!(
+        "{environment} does not read .env, and has no value for {}\nhint: set them in .env.{environment}, where `NAME=` leaves one empty",
+        lost.join(", ")
+    )))
 }
 
 /// Rejects a preview that needs a value which only production has. `secrets` are the secret variables without a value.

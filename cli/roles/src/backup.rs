@@ -9,7 +9,9 @@ use roadstead_base::output::grid::{fields, joined, size, time};
 pub fn contents(contents: &Contents) -> String {
     let missing = match contents.missing_blobs {
         0 => String::new(),
-        missing => format!("; {missing} are missing, and their images must be pushed again"),
+        missing => format!(
+            "; {missing} are not included, so after the loss of the registry, push their images again"
+        ),
     };
     let summary = fields([
         ("Made", time(Some(contents.created_at))),

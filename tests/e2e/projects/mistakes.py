@@ -58,10 +58,16 @@ assert live("--preview pr-1") == ["preview", "new"]
 contains(ctl("exec web --preview pr-1 -- cat /run/secrets/token"), "preview")
 rejected("secret delete shop-pr-1/env/ROADSTEAD_PASSWORD", "The listener on port 443 needs")
 
+step("neither does an environment")
+rejected("up --environment staging", "no value for DATABASE", ".env.staging", KEY="test")
+project("shop", {".env.staging": "DATABASE=staging\nKEY=test\n"})
+rejected("up --environment staging", "token.staging")
+
 step("a project starts again after its deletion, also with a new value for a deleted secret")
 ctl("down --yes")
 ctl("secret delete shop/env/KEY")
 os.remove(".env")
+rejected("up", "ctl secret restore shop/env/KEY")
 run("env DATABASE=production KEY=second ctl up --secret KEY")
 assert live() == ["production", "second", "new"]
 ctl("service update shop-web --env DATABASE=changed")

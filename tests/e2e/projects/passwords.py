@@ -50,8 +50,10 @@ contains(alice("up"), "keeps its deployed value")
 assert passwords() == ["in-use", "in-use"]
 
 step("the password is recovered with the volume")
-contains(ctl(delete()), "recovered secret shop/env/PASSWORD")
+alice("env set ONLY_HERE=kept")
+contains(ctl(delete()), "recovered secret shop/env/PASSWORD", "recovered the stored variables")
 alice("up")
+contains(alice("env"), "ONLY_HERE", "kept")
 assert passwords() == ["in-use", "in-use"]
 
 step("a new project gets a new password, which the recovery does not replace")

@@ -52,7 +52,7 @@ with diagnosis():
     assert sql("SELECT 1") == "1"
 
     step("the steps of a major upgrade, with the same version")
-    follow(">app.dump")
+    follow(">app.dump", flags="--yes")
     edit(FILE, "postgres-data", "postgres-18")
     edit(FILE, "backups/postgres", "backups/postgres-18")
     follow("<app.dump")

@@ -41,8 +41,8 @@ pub(super) struct ServiceEnvFiles {
     pub(super) folder: PathBuf,
     /// The file that an environment has in place of `.env`.
     pub(super) replacement: Option<String>,
-    /// A preview reads `NAME.preview` in place of any other file.
-    pub(super) is_preview: bool,
+    /// The first `NAME.SUFFIX` that exists takes the place of any other file.
+    pub(super) suffixes: Vec<String>,
     /// By path in the folder: the files of the last release.
     pub(super) stored: BTreeMap<String, Entries>,
     /// Whether the cluster has variables that can take the place of `.env`.
@@ -56,14 +56,16 @@ impl ServiceEnvFiles {
         path: &Path,
         format: Format,
     ) -> Result<(String, Option<EnvFile>), Error> {
-        let own = path.with_added_extension("preview");
-        let path = if self.is_preview && path != self.folder.join(DEFAULT_NAME) && own.is_file() {
-            &own
-        } else {
-            path
+        let key = |path: &Path| {
+            let relative = path.strip_prefix(&self.folder).unwrap_or(path);
+            relative.to_string_lossy().into_owned()
         };
-        let key = path.strip_prefix(&self.folder).unwrap_or(path);
-        let key = key.to_string_lossy().into_owned();
+        let suffixes = self.suffixes.iter().filter(|_| key(path) != DEFAULT_NAME);
+        let own = suffixes
+            .map(|suffix| path.with_added_extension(suffix))
+            .find(|own| own.is_file() || self.stored.contains_key(&key(own)));
+        let path = own.as_deref().unwrap_or(path);
+        let key = key(path);
         let is_default = key == DEFAULT_NAME;
         let replacement = self.replacement.as_ref().filter(|_| is_default);
         let path = replacement.map_or_else(|| path.to_owned(), |name| self.folder.join(name));

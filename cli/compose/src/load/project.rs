@@ -155,16 +155,10 @@ impl Loader {
             .map_or(paths::parent(&first.path), Path::new);
         let mut env_files = Vec::new();
         for path in strings(&entry["env_file"]) {
-            // A preview gets none of production's values.
-            let suffix = if self.state.env_files.is_preview {
-                ".preview"
-            } else {
-                ""
-            };
-            env_files.push(EnvFile::read(
-                Path::new(&format!("{path}{suffix}")),
-                Format::Dotenv,
-            )?);
+            // A preview or an environment gets none of production's values.
+            let suffix = self.state.env_files.suffixes.last();
+            let path = Path::new(path).with_added_extension(suffix.map_or("", String::as_str));
+            env_files.push(EnvFile::read(&path, Format::Dotenv)?);
         }
         if env_files.is_empty() {
             env_files = environment::default_files(

@@ -114,7 +114,7 @@ pub fn find(options: &Options) -> Result<Option<Sources>, Error> {
     let lines = base.env_files.iter().flatten().flat_map(EnvFile::entries);
     let withheld = lines
         .map(|(name, _)| name.clone())
-        .filter(|_| is_plain)
+        .filter(|_| is_plain || name != PRODUCTION && !options.is_preview)
         .collect();
     Ok(own.map(|own| Sources {
         withheld,
@@ -226,9 +226,19 @@ impl Sources {
         Ok(boundary)
     }
 
-    /// Returns whether this is a preview of production, as opposed to one of another environment.
-    pub fn previews_production(&self) -> bool {
-        self.options.is_preview && file_label(&self.options) == Some("preview")
+    /// Returns the suffixes of the files that a preview or an environment has in place of production's, the most specific first.
+    pub fn suffixes(&self) -> Vec<String> {
+        let environment = self
+            .options
+            .environment_name
+            .clone()
+            .filter(|name| name != PRODUCTION);
+        let preview = self.options.is_preview.then(|| "preview".to_owned());
+        preview.into_iter().chain(environment).collect()
+    }
+
+    pub fn is_deployed(&self) -> bool {
+        self.stored.source.is_some()
     }
 
     /// Keeps variables of production from the preview. `is_from_production` gets each name in the shell with its value.

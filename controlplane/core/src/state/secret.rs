@@ -115,7 +115,10 @@ impl Secret {
         if self.delete_at.is_none() {
             return Ok(());
         }
-        let text = format!("{words}: {}. RestoreSecret brings it back.", self.name);
+        let text = format!(
+            "{words}: {}. `ctl secret restore` or RestoreSecret recovers it.",
+            self.name
+        );
         Err(Rejection::new(Exception::InvalidRequestException, text))
     }
 

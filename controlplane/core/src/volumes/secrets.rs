@@ -1,10 +1,12 @@
-//! Keeps a deleted project's secrets for as long as its volumes, and recovers them together.
+//! Keeps a deleted project's secrets and variables for as long as its volumes, and recovers them together.
 //!
 //! The copies are not secrets of the API, so their names are free at once, and a new project starts with new passwords.
 
 use crate::id::{ClusterName, SecretName};
 use crate::state::document::project::{self, Project, Resource, ResourceKind};
 use crate::state::document::{self, DocumentKind};
+use crate::state::release::configuration::Configuration;
+use crate::state::release::{Declarations, ProjectId, ReleaseChange};
 use crate::state::secret::{CURRENT, PREVIOUS, Secret, SecretProtection};
 use crate::state::tagged::TaggedResource;
 use crate::state::volume::{DeletedProject, DeletedVolume, VolumeChange};
@@ -90,6 +92,14 @@ pub fn recover(
     for secret in deleted.secrets.values() {
         recovery.add(state, secret, at);
     }
+    if let Some(variables) = &deleted.variables {
+        recovery.add_variables(
+            state,
+            ProjectId::new(&deleted.id.cluster, &owner.name),
+            variables,
+            at,
+        );
+    }
     Ok(recovery)
 }
 
@@ -139,7 +149,52 @@ impl Recovery {
                 format!("recovered secret {name}")
             }
         };
-        self.notes.push(note);
+        if project::sealed_hash(name.as_str()).is_none() {
+            self.notes.push(note);
+        }
+    }
+
+    /// A project that was deployed again gets only the variables and the env files that it lacks.
+    fn add_variables(
+        &mut self,
+        state: &ClusterState,
+        project: ProjectId,
+        kept: &Configuration,
+        at: Timestamp,
+    ) {
+        let current = state.configuration(&project).map(AsRef::as_ref);
+        let mut merged = current.unwrap_or(kept).clone();
+        merged.variables = kept
+            .variables
+            .clone()
+            .into_iter()
+            .chain(merged.variables)
+            .collect();
+        merged.env_files = kept
+            .env_files
+            .clone()
+            .into_iter()
+            .chain(merged.env_files)
+            .collect();
+        if current == Some(&merged) {
+            return;
+        }
+
+        self.notes.push(format!(
+            "recovered the stored variables of project {}",
+            project.name
+        ));
+        let declarations = Declarations {
+            configuration: Some(merged.into()),
+            ..Declarations::default()
+        };
+        self.commands.push(
+            ReleaseChange::Declare {
+                project,
+                declarations,
+            }
+            .at(at),
+        );
     }
 }
 

@@ -226,7 +226,7 @@ impl Sources {
         state.env_files = ServiceEnvFiles {
             folder: self.folder.clone(),
             replacement: file_label(&self.options).map(|_| default_env_file(&self.options)),
-            is_preview: self.options.is_preview,
+            suffixes: self.suffixes(),
             stored: self.stored.env_files.clone(),
             has_stored_variables: !self.stored.variables.is_empty(),
         };

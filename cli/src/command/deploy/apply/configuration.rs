@@ -91,12 +91,17 @@ pub(super) async fn withhold_production(
     })
 }
 
-/// Gives a preview `NAME.preview` in place of a secret's file. Rejects any other untracked secret or `env_file`, which is production's too.
-pub(super) fn use_preview_files(
+/// Gives a preview or an environment `NAME.SUFFIX` in place of a secret's file. Rejects any other untracked secret or `env_file`, which
+/// is production's too.
+pub(super) fn use_own_files(
     sources: &Sources,
     recorded: &Configuration,
     document: &mut Value,
 ) -> Result<(), Error> {
+    let suffixes = sources.suffixes();
+    let Some(suffix) = suffixes.first() else {
+        return Ok(());
+    };
     let env_files = recorded.env_files.keys().filter(|name| *name != ".env");
     let mut files = Vec::from_iter(env_files.map(|name| sources.folder.join(name)));
 
@@ -107,18 +112,18 @@ pub(super) fn use_preview_files(
         .filter_map(|(_, secret)| secret.get_mut("file"))
     {
         let path = file.as_str().unwrap_or_default().to_owned();
-        let own = format!("{path}.preview");
-        match Path::new(&own).is_file() {
-            true => *file = own.into(),
-            false => files.push(path.into()),
+        let mut names = suffixes.iter().map(|suffix| format!("{path}.{suffix}"));
+        match names.find(|own| Path::new(own).is_file()) {
+            Some(own) => *file = own.into(),
+            None => files.push(path.into()),
         }
     }
 
     files.retain(|file| {
         file.is_file()
-            && file
-                .extension()
-                .is_none_or(|extension| extension != "preview")
+            && suffixes
+                .iter()
+                .all(|own| file.extension() != Some(own.as_ref()))
     });
     let Some(file) = files
         .iter()
@@ -128,7 +133,7 @@ pub(super) fn use_preview_files(
     };
     let name = file.strip_prefix(&sources.folder).unwrap_or(file).display();
     Err(Error::InvalidInput(format!(
-        "a preview gets none of production's values, and {name} is not in Git\nhint: put the preview's own values in {name}.preview"
+        "a preview or an environment gets none of production's values, and {name} is not in Git\nhint: put its own values in {name}.{suffix}"
     )))
 }
 

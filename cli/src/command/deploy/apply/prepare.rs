@@ -331,9 +331,7 @@ impl Deployed {
             repeated,
         } = variables::load(sources, &mut context, &settings.secrets, &inherited)?;
         Box::pin(values::check_unchanged(connection, &target.name, &repeated)).await?;
-        if sources.previews_production() {
-            configuration::use_preview_files(sources, &configuration, &mut model.document)?;
-        }
+        configuration::use_own_files(sources, &configuration, &mut model.document)?;
         context
             .used_secrets
             .extend(configuration.file_variables.iter().cloned());

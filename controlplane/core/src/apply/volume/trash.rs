@@ -6,6 +6,7 @@ use std::sync::Arc;
 use crate::advice::{LIST_VOLUMES, PURGE_VOLUMES};
 use crate::id::{SecretName, VolumeId};
 use crate::state::limits::MAX_VOLUMES;
+use crate::state::release::ProjectId;
 use crate::state::secret::{CURRENT, Secret};
 use crate::state::volume::VolumeFiles;
 use crate::state::volume::trash::{DeletedProject, DeletedVolume};
@@ -54,6 +55,7 @@ impl ClusterState {
             repositories,
             project: None,
             secrets: BTreeMap::new(),
+            variables: None,
         };
         Arc::make_mut(&mut self.storage)
             .deleted
@@ -75,6 +77,13 @@ impl ClusterState {
         let deleted = deleted
             .map(Arc::make_mut)
             .ok_or_else(|| Rejection::stale("the volume has been recovered or purged"))?;
+        if deleted.variables.is_none() && self.settings.has_safe_defaults {
+            let declared = self
+                .declarations
+                .get(&ProjectId::new(&deleted.id.cluster, &project.name));
+            let stored = declared.and_then(|declared| declared.configuration.as_ref());
+            deleted.variables = stored.map(|stored| stored.only_values().into());
+        }
         deleted.project = Some(project);
         // A later project of the same name must not replace the value that fits this data.
         deleted.secrets.entry(name).or_insert(secret.into());

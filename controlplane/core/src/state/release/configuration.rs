@@ -135,6 +135,21 @@ pub struct SecretChange {
 }
 
 impl Configuration {
+    /// Returns what outlives a project's services: its values, and the files that they came from.
+    #[must_use]
+    pub fn only_values(&self) -> Self {
+        let source = self.source.as_ref().map(|source| Source {
+            env_files: source.env_files.clone(),
+            checkout: source.checkout.clone(),
+            ..Source::default()
+        });
+        Self {
+            source,
+            containers: BTreeMap::new(),
+            ..self.clone()
+        }
+    }
+
     /// Returns the hashes of the sealed values whose placeholders it contains.
     pub fn sealed_values(&self) -> impl Iterator<Item = &str> {
         let stored = self.variables.values().map(|variable| match variable {

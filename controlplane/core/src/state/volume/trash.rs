@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{RepositoryId, Volume, VolumeChange, VolumeFiles};
 use crate::id::{ContainerInstanceId, SecretName, VolumeId};
+use crate::state::release::configuration::Configuration;
 use crate::state::secret::Secret;
 use crate::{ClusterState, Command, Timestamp};
 
@@ -26,6 +27,9 @@ pub struct DeletedVolume {
     /// That project's secrets, without which the data may be useless.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub secrets: BTreeMap<SecretName, Arc<Secret>>,
+    /// Its stored variables and env files. Their sealed values are among the secrets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub variables: Option<Arc<Configuration>>,
 }
 
 /// The fields of a project's record that decide who can read its secrets.

@@ -2,8 +2,10 @@
 
 use roadstead_core::Command;
 use roadstead_core::id::ClusterName;
+use roadstead_core::state::release::{Declarations, ProjectId, ReleaseChange};
 use roadstead_core::state::settings::SettingChange;
 use roadstead_core::state::settings::aws::{AwsChange, JoinGroup};
+use roadstead_core::state::volume::VolumeChange;
 
 use super::World;
 
@@ -21,5 +23,33 @@ impl World {
         ] {
             self.must(&Command::ChangeSetting(change));
         }
+
+        let deleted = self
+            .state
+            .deleted_volumes()
+            .next()
+            .expect("a deleted volume");
+        let (files, owner) = (
+            deleted.files(),
+            deleted.project.clone().expect("its project"),
+        );
+        let secret = deleted.secrets.keys().next().expect("its secret").clone();
+        let declared = self
+            .state
+            .declarations
+            .values()
+            .find(|own| own.configuration.is_some());
+        let change = ReleaseChange::Declare {
+            project: ProjectId::new(&deleted.id.cluster, &owner.name),
+            declarations: Declarations {
+                configuration: declared
+                    .expect("a project with variables")
+                    .configuration
+                    .clone(),
+                ..Declarations::default()
+            },
+        };
+        self.must(&change.at(self.now));
+        self.must(&VolumeChange::KeepSecret(files, owner, secret).at(self.now));
     }
 }

@@ -289,8 +289,9 @@ fn check_unused(state: &ClusterState, name: &SecretName) -> Result<(), Rejection
     let Some(user) = state.user_of_secret(name) else {
         return Ok(());
     };
-    let message =
-        format!("{user} needs secret {name}. Deploy it without the secret, or delete it first.");
+    let message = format!(
+        "{user} needs secret {name}. First remove the reference to the secret. For a project's variable, run `ctl env unset`."
+    );
     Err(Rejection::new(Exception::InvalidRequestException, message))
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_core::ClusterState;
+use roadstead_core::id::SecretName;
 use roadstead_core::release::variables::secrets;
 use roadstead_core::state::document::project::sealed_hash;
 use roadstead_core::state::document::project::{Project, variables_prefix};
@@ -70,6 +71,7 @@ pub(super) async fn configure(
         spec.record.salt = spec.record.salt.take().or(record.salt.clone());
         let mut new = merge(text, stored.map(|_| &old))?;
         revive_secrets(spec, &mut new);
+        intent.problems.extend(deleted_secrets(&state, &id, &new));
 
         if record.preview_of.is_none()
             && deployed::services(&state, &id.cluster, &id.name)
@@ -156,6 +158,19 @@ fn merge(text: &str, stored: Option<&Configuration>) -> Result<Configuration, St
         .filter(|name| stored.mentioned.contains(*name) || stored.file_variables.contains(*name));
     merged.mentioned.extend(names.cloned());
     Ok(merged)
+}
+
+/// The files would use an empty string in place of these secrets.
+fn deleted_secrets(state: &ClusterState, id: &ProjectId, new: &Configuration) -> Vec<String> {
+    let unset = new.source.iter().flat_map(|source| &source.unset);
+    let names = unset.map(|name| SecretName::new(variables_prefix(&id.name) + name));
+    let deleted = names.filter(|name| {
+        state
+            .secrets
+            .get(name)
+            .is_some_and(|secret| secret.delete_at.is_some())
+    });
+    deleted.map(|name| format!("the files use the deleted secret {name}; run `ctl secret restore {name}`, or give the variable a value")).collect()
 }
 
 /// A client cannot see a secret that was unset, so it asks to create it.

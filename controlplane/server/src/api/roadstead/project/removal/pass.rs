@@ -7,7 +7,6 @@ use roadstead_core::Command;
 use roadstead_core::id::SecretName;
 use roadstead_core::removal::{self, Next};
 use roadstead_core::state::document::project::{Project, Resource, ResourceKind as Kind};
-use roadstead_core::state::release::configuration::Configuration;
 use roadstead_core::state::release::{Declarations, ProjectId, ReleaseChange};
 use roadstead_core::volumes::secrets;
 use roadstead_project::variables::container::secret_name;
@@ -219,11 +218,7 @@ impl<'a> Pass<'a> {
             .newest()
             .configuration(self.id)
             .filter(|_| self.keeps_data)
-            .map(|stored| Configuration {
-                source: None,
-                containers: BTreeMap::new(),
-                ..Configuration::clone(stored)
-            });
+            .map(|stored| stored.only_values());
         let has_variables = variables
             .as_ref()
             .is_some_and(|kept| !kept.variables.is_empty());
@@ -277,9 +272,15 @@ impl<'a> Pass<'a> {
             .into_iter()
             .filter(|name| state.secrets.contains_key(name))
         {
-            self.api
-                .command(Command::DeleteSecret { name, due: None })
-                .await?;
+            let mut commands = secrets::keep(
+                &state,
+                &self.id.cluster,
+                &self.project,
+                name.as_str(),
+                clock::now(),
+            );
+            commands.push(Command::DeleteSecret { name, due: None });
+            self.api.write_all(commands).await?;
         }
         Ok(())
     }
