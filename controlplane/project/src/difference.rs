@@ -7,13 +7,14 @@ use roadstead_core::state::release::Difference;
 use roadstead_core::state::task_definition::extensions::TEMPLATE_SECRET;
 use serde_json::{Map, Value as Json, json};
 
-use crate::variables::sealed::PRIVATE_LABEL;
-
 /// Maximum displayed length of a value.
 const MAX_DISPLAY_LENGTH: usize = 60;
 
 /// In place of a value that may be a secret.
 pub(crate) const HIDDEN: &str = "***";
+
+/// Marks a container whose commands, labels, log options or mount options contain a value that is not in Git.
+pub const PRIVATE_LABEL: &str = "roadstead.private-command";
 
 /// Compares two descriptions of a resource. List elements with names or keys are matched regardless of order.
 pub(super) fn between(found: &Json, wanted: &Json) -> Vec<Difference> {

@@ -116,8 +116,9 @@ impl Secret {
             return Ok(());
         }
         let text = format!(
-            "{words}: {}. `ctl secret restore` or RestoreSecret recovers it.",
-            self.name
+            "{words}: {}. RestoreSecret or {} recovers it.",
+            self.name,
+            crate::advice::secret("restore", self.name.as_str())
         );
         Err(Rejection::new(Exception::InvalidRequestException, text))
     }

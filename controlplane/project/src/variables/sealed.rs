@@ -14,9 +14,7 @@ use super::container::{self, placeholder, secrets_in};
 use super::template::{escape, replace_literals};
 use super::{FILES_INPUT, INCLUDED_ENV_FILE, Variables};
 use crate::difference::HIDDEN;
-
-/// Marks a container whose commands, labels, log options or mount options contain a value that is not in Git.
-pub const PRIVATE_LABEL: &str = "roadstead.private-command";
+pub use crate::difference::PRIVATE_LABEL;
 /// `ctl` sets these itself.
 const PUBLIC_INPUTS: [&str; 4] = [
     "COMPOSE_PROJECT_NAME",
