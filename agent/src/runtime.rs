@@ -141,6 +141,12 @@ pub trait Runtime: Send + Sync + 'static {
     fn image_volumes(&self, image: &str)
     -> impl Future<Output = Result<Vec<String>, Cause>> + Send;
 
+    /// Returns the digest that a pull of an image would get now.
+    fn resolve_tag(
+        &self,
+        image: &str,
+    ) -> impl Future<Output = Result<roadstead_client::proto::stream::TagStatus, Cause>> + Send;
+
     /// Creates and starts a container. Does nothing if it is already running.
     fn launch(&self, launch: &Launch) -> impl Future<Output = Result<(), RuntimeError>> + Send;
 

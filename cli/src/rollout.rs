@@ -1,24 +1,22 @@
 //! Follows a service deployment until it finishes, then prints a summary (the receipt).
 //!
-//! `progress` evaluates a service view, and `live` and `lines` render views as text. All three are pure. `watch` is the
+//! The control plane gives the verdict. `progress` reads a service view, and `live` and `lines` render views as text. All three are pure. `watch` is the
 //! I/O loop: it reads views, reconnects after a server restart, and returns when the rollout ends.
 
 mod lines;
 mod live;
 pub(crate) mod progress;
 mod receipt;
-mod standstill;
 mod watch;
 
 use std::io::IsTerminal as _;
-use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
 use roadstead_base::config::{self, ConfigError};
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::{self, Format};
-use roadstead_client::proto::ecs::Service;
+use roadstead_client::proto::ecs::{Service, UpdateServiceRequest};
 
 pub(crate) use crate::rollout::receipt::Receipt;
 use crate::rollout::watch::Display;
@@ -29,19 +27,48 @@ pub(crate) struct Follow {
     /// Do not wait for the rollout to finish.
     #[arg(long)]
     no_wait: bool,
-    /// Exit with code 4 if the rollout makes no progress for this long.
+    /// Fail if the rollout makes no progress for this long [default: 10m].
     ///
     /// Progress means that a new task becomes healthy or an old task stops.
-    #[arg(long, value_name = "DURATION", default_value = "10m")]
-    progress_timeout: String,
+    #[arg(long, value_name = "DURATION")]
+    progress_timeout: Option<String>,
     /// Also print ECS's service events.
     #[arg(long, short)]
     pub(crate) verbose: bool,
 }
 
+/// The flag that overrules the verdict on the deployments of one command.
+#[derive(Debug, Default, Clone, Copy, clap::Args)]
+pub(crate) struct Overrule {
+    /// Deploy even if the new version fails requests, crashes after it was ready, or starts from a cached image.
+    ///
+    /// Its tasks must still become ready. The next deployment is judged as usual.
+    #[arg(long)]
+    ignore_errors: bool,
+}
+
+impl Overrule {
+    pub(crate) fn to_field(self) -> Option<bool> {
+        self.ignore_errors.then_some(true)
+    }
+
+    /// Adds this flag and the timeout to an update.
+    pub(crate) fn add_to(
+        self,
+        request: UpdateServiceRequest,
+        follow: &Follow,
+    ) -> Result<UpdateServiceRequest, ConfigError> {
+        Ok(UpdateServiceRequest {
+            ignore_errors: self.to_field(),
+            progress_timeout_ms: follow.progress_timeout_ms()?,
+            ..request
+        })
+    }
+}
+
 impl Follow {
-    pub(crate) fn progress_timeout(&self) -> Result<Duration, ConfigError> {
-        Ok(Watch::new(&self.progress_timeout, self.verbose)?.progress_timeout)
+    pub(crate) fn progress_timeout_ms(&self) -> Result<Option<i64>, ConfigError> {
+        Ok(Watch::new(self.progress_timeout.as_deref(), self.verbose)?.progress_timeout_ms)
     }
 
     /// Returns the watch options, or `None` with `--no-wait`.
@@ -49,7 +76,7 @@ impl Follow {
     /// # Errors
     /// Fails if `--progress-timeout` is not a valid duration.
     pub(crate) fn watch(&self) -> Result<Option<Watch>, ConfigError> {
-        let watch = Watch::new(&self.progress_timeout, self.verbose)?;
+        let watch = Watch::new(self.progress_timeout.as_deref(), self.verbose)?;
         Ok((!self.no_wait).then_some(watch))
     }
 }
@@ -60,14 +87,9 @@ pub(crate) struct Wait {
     /// Wait for the first rollout to finish.
     #[arg(long)]
     wait: bool,
-    /// Exit with code 4 if no new task becomes healthy for this long.
-    #[arg(
-        long,
-        value_name = "DURATION",
-        default_value = "10m",
-        requires = "wait"
-    )]
-    progress_timeout: String,
+    /// Exit with code 4 if no new task becomes healthy for this long [default: 10m].
+    #[arg(long, value_name = "DURATION", requires = "wait")]
+    progress_timeout: Option<String>,
     /// Also print ECS's service events.
     #[arg(long, short, requires = "wait")]
     verbose: bool,
@@ -82,14 +104,14 @@ impl Wait {
         if !self.wait {
             return Ok(None);
         }
-        Watch::new(&self.progress_timeout, self.verbose).map(Some)
+        Watch::new(self.progress_timeout.as_deref(), self.verbose).map(Some)
     }
 }
 
 /// Options for following a rollout.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Watch {
-    progress_timeout: Duration,
+    progress_timeout_ms: Option<i64>,
     verbose: bool,
     /// A quick and successful rollout leaves only one line.
     is_brief: bool,
@@ -97,7 +119,7 @@ pub(crate) struct Watch {
 
 impl Watch {
     pub(crate) const DEFAULT: Self = Self {
-        progress_timeout: Duration::from_mins(10),
+        progress_timeout_ms: None,
         verbose: false,
         is_brief: false,
     };
@@ -106,18 +128,13 @@ impl Watch {
         Self { is_brief, ..self }
     }
 
-    /// For a deployment whose timeout the control plane enforces.
-    pub(crate) fn without_timeout(self) -> Self {
-        Self {
-            progress_timeout: Duration::MAX,
-            ..self
-        }
-    }
-
-    fn new(progress_timeout: &str, verbose: bool) -> Result<Self, ConfigError> {
-        let progress_timeout = config::duration("progress-timeout", progress_timeout)?;
+    fn new(progress_timeout: Option<&str>, verbose: bool) -> Result<Self, ConfigError> {
+        let timeout = progress_timeout
+            .map(|text| config::duration("progress-timeout", text))
+            .transpose()?;
         Ok(Self {
-            progress_timeout,
+            progress_timeout_ms: timeout
+                .map(|timeout| timeout.as_millis().try_into().unwrap_or(i64::MAX)),
             verbose,
             is_brief: false,
         })
@@ -227,7 +244,7 @@ pub(crate) async fn watch_until(
     let watch = watch::until_the_end(
         connection,
         rollout,
-        options.progress_timeout,
+        options.progress_timeout_ms,
         &mut display,
         &mut receipt,
     );

@@ -33,6 +33,8 @@ pub(crate) struct Stream {
     pub(crate) receiver: Receiver,
     /// For a file download, whether the source is a directory.
     pub(crate) directory: bool,
+    /// For an image, the digest of its tag.
+    pub(crate) tag: Option<roadstead_client::proto::stream::TagStatus>,
 }
 
 /// Sends messages to the agent. Dropping the last clone closes the stream.
@@ -134,6 +136,7 @@ async fn begin(
             sender,
             receiver,
             directory: opened.directory,
+            tag: opened.tag,
         }),
         Message::End(end) => Err(failure(end)
             .unwrap_or_else(|| Error::BrokeOff("the stream closed immediately".to_owned()))),

@@ -7,6 +7,8 @@ pub(crate) mod trial;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use roadstead_proto::lb::DeploymentCounts;
@@ -23,6 +25,8 @@ const OPEN_PAGE_TIME: Duration = Duration::from_secs(30);
 pub(crate) struct Counts {
     shards: Box<[Shard]>,
     pub(crate) trial: trial::Trial,
+    /// A browser has navigated to the service. Browsers never do that to an API whose pages come from elsewhere.
+    pub(crate) serves_pages: AtomicBool,
     created_at: Instant,
 }
 
@@ -42,6 +46,7 @@ impl Counts {
         Self {
             shards: (0..workers).map(|_| Shard::default()).collect(),
             trial: trial::Trial::default(),
+            serves_pages: AtomicBool::new(false),
             created_at: Instant::now(),
         }
     }
@@ -99,9 +104,15 @@ impl Ledger {
 
     /// Tells a rollout about the pages that were opened just before it. It could otherwise end before any of them loads another script.
     pub(crate) fn pass_on_open_pages(&mut self, old: &str, new: &str, now: Instant) {
-        let old = self.deployments.get(old);
-        if old.is_some_and(|counts| counts.has_open_pages(now)) {
-            self.of(new).trial.count_old_script();
+        let Some(old) = self.deployments.get(old).cloned() else {
+            return;
+        };
+
+        let new = self.of(new);
+        new.serves_pages
+            .fetch_or(old.serves_pages.load(Relaxed), Relaxed);
+        if old.has_open_pages(now) {
+            new.trial.count_old_script();
         }
     }
 

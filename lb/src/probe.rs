@@ -8,7 +8,8 @@ mod http2;
 
 use std::io;
 use std::net::SocketAddr;
-use std::time::Instant;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -16,6 +17,7 @@ use tokio::time::{sleep, timeout, timeout_at};
 use tracing::debug;
 
 use self::http2::Duplex;
+use crate::counts::Counts;
 use crate::health::{HealthCheck, Outcome, ProbeKind};
 use crate::protocol::{Protocol, Transport};
 use crate::proxy_protocol::ProxyProtocol;
@@ -23,6 +25,8 @@ use crate::target::Target;
 use crate::tls::Connector;
 
 pub(crate) const USER_AGENT: &str = "roadstead-health-check";
+/// For a whole group, so the load does not grow with the number of targets.
+const WATCH_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Probes `target` immediately, then periodically until cancelled.
 pub(crate) async fn keep_probing(target: &Target, check: &HealthCheck) {
@@ -35,6 +39,30 @@ pub(crate) async fn keep_probing(target: &Target, check: &HealthCheck) {
         let now = Instant::now();
         let pause = target.observe(outcome, now - begun, now, check);
         sleep(pause).await;
+    }
+}
+
+/// Checks the healthy targets of a group in turn, and only counts the results. They show whether a site without visitors still works.
+pub(crate) async fn watch(targets: Vec<Arc<Target>>, check: HealthCheck, counts: Arc<Counts>) {
+    let connector = connector(&check);
+    for target in targets.iter().cycle() {
+        sleep(WATCH_INTERVAL).await;
+        if target.is_draining() || !target.is_healthy() {
+            continue;
+        }
+
+        let outcome = probe(
+            target.address(),
+            target.proxy_protocol(),
+            &check,
+            connector.as_ref(),
+        )
+        .await;
+        // Any other outcome concerns the target itself, or a check that uses another port.
+        if let Outcome::Success(code) | Outcome::Mismatch(code) = outcome {
+            // A probe reads no headers, so any 503 may be a maintenance page.
+            counts.trial.count_probe(code >= 500 && code != 503);
+        }
     }
 }
 

@@ -21,7 +21,7 @@ use crate::balance::FULL_WEIGHT;
 use crate::counts::Ledger;
 use crate::handover::TargetName;
 use crate::health::{Health, HealthCheck};
-use crate::probe::keep_probing;
+use crate::probe::{keep_probing, watch};
 use crate::routing::{Action, Forward, Rule, Weighted};
 use crate::table::{
     Draft, GroupDraft, Listener, ListenerDraft, ListenerIdentity, Rounds, RoutingTable, SharedPort,
@@ -63,6 +63,8 @@ struct RetainedGroup {
     traffic: Arc<Traffic>,
     /// The primary deployment of its service; empty without one.
     deployment: String,
+    /// Runs the extra health checks of a watched group.
+    watcher: Option<AbortOnDropHandle<()>>,
 }
 
 /// The parts of a listener that outlive a table.
@@ -212,6 +214,7 @@ impl Registry {
                 &self.activity.list,
             )),
             deployment: String::new(),
+            watcher: None,
         });
         if group.rollout.is_some() && kept.deployment != group.deployment {
             self.ledger
@@ -239,7 +242,7 @@ impl Registry {
         let counts = (!group.deployment.is_empty()).then(|| self.ledger.of(&group.deployment));
         for draft in group.targets {
             let key = (group.arn.clone(), draft.id.clone());
-            let check = group.health_check.as_ref();
+            let check = draft.health_check.as_ref().or(group.health_check.as_ref());
             let known = before.remove(&key);
             let mut entry = self.take_target(known, &draft, check, &group_context, start);
             entry.target.set_most_requests(group.requests_per_target);
@@ -260,6 +263,14 @@ impl Registry {
                 leaving.push(Arc::clone(&entry.target));
             }
             self.targets.insert(key, entry);
+        }
+        let watched = counts
+            .clone()
+            .zip(group.health_check.filter(|_| group.is_watched));
+        let watcher =
+            watched.map(|(counts, check)| tokio::spawn(watch(targets.clone(), check, counts)));
+        if let Some(kept) = self.groups.get_mut(&group.arn) {
+            kept.watcher = watcher.map(AbortOnDropHandle::new);
         }
         let mark = mark(&group.arn);
         let deployment_traffic = (!group.deployment.is_empty()).then(|| {

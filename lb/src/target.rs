@@ -125,11 +125,11 @@ impl Target {
     }
 
     /// Counts a response for the target, its group and its deployment.
-    pub(crate) fn has_answered(&self, worker: usize, answer: CountedAnswer) {
+    pub(crate) fn has_answered(&self, worker: usize, answer: CountedAnswer, is_maintenance: bool) {
         for traffic in [&self.traffic, self.group_context.traffic.as_ref()] {
             traffic.answered(worker, answer);
         }
-        if let Some(deployment) = &*self.deployment.load() {
+        if !is_maintenance && let Some(deployment) = &*self.deployment.load() {
             deployment.answered(worker, answer);
         }
     }

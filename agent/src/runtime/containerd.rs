@@ -302,6 +302,13 @@ impl Runtime for Containerd {
         ))
     }
 
+    async fn resolve_tag(
+        &self,
+        image: &str,
+    ) -> Result<roadstead_client::proto::stream::TagStatus, super::Cause> {
+        Ok(self.images.resolve_tag(&image.parse()?).await?)
+    }
+
     async fn launch(&self, launch: &Launch) -> Result<(), RuntimeError> {
         self.check_daemon().await?;
         self.check_capabilities(launch).await?;

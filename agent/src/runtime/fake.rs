@@ -150,6 +150,13 @@ impl Runtime for Fake {
         Ok(Vec::new())
     }
 
+    async fn resolve_tag(
+        &self,
+        _image: &str,
+    ) -> Result<roadstead_client::proto::stream::TagStatus, super::Cause> {
+        Err("this runtime has no registry".into())
+    }
+
     async fn launch(&self, launch: &Launch) -> Result<(), RuntimeError> {
         let image = launch.container.definition.image.clone();
         let image = image.unwrap_or_default();

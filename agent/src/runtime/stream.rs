@@ -46,8 +46,11 @@ impl Outgoing {
     /// # Errors
     /// Fails if the client has disconnected.
     pub async fn opened(&self, directory: bool) -> Result<(), Gone> {
-        self.send(to_client::Message::Opened(Opened { directory }))
-            .await
+        self.send(to_client::Message::Opened(Opened {
+            directory,
+            tag: None,
+        }))
+        .await
     }
 
     /// Blocking version of `opened`.
@@ -55,7 +58,10 @@ impl Outgoing {
     /// # Errors
     /// Fails if the client has disconnected.
     pub(crate) fn opened_blocking(&self, directory: bool) -> Result<(), Gone> {
-        self.send_blocking(to_client::Message::Opened(Opened { directory }))
+        self.send_blocking(to_client::Message::Opened(Opened {
+            directory,
+            tag: None,
+        }))
     }
 
     /// Blocking version of `send`.

@@ -62,6 +62,7 @@ pub struct Project {
     pub folder: Option<std::path::PathBuf>,
     pub configuration: Option<Configuration>,
     pub image_copies: Vec<ImageCopy>,
+    pub tags: Vec<roadstead_proto::console::TagDigest>,
     pub record: record::Record,
 }
 
@@ -133,6 +134,7 @@ impl Project {
                 .as_ref()
                 .map(|configuration| serde_json::json!(configuration).to_string()),
             image_copies: self.image_copies.clone(),
+            tags: self.tags.clone(),
             external_volumes: self.external_volumes.iter().cloned().collect(),
         }
     }

@@ -9,18 +9,13 @@ use roadstead_base::output;
 use roadstead_client::Backoff;
 use roadstead_client::proto::console::console_client::ConsoleClient;
 use roadstead_client::proto::console::{ServiceView, WatchServiceRequest};
-use roadstead_client::proto::ecs::Service;
-use roadstead_core::wording;
 use tonic::{Status, Streaming};
 
 use super::Rollout;
 use super::lines::{self, Lines};
 use super::live::Screen;
-use super::progress::{self, RolloutState};
+use super::progress;
 use super::receipt::Receipt;
-use super::standstill::StallDetector;
-use crate::views;
-use crate::views::arn::target_group_name;
 
 /// How long the control plane may be unreachable before the watch gives up. The rollout does not depend on the watch.
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -46,20 +41,19 @@ enum End {
     Lost(Status),
 }
 
-/// Displays the rollout until it ends or makes no progress for `stall_timeout`. `receipt` holds the last known values, even
-/// on failure.
+/// Displays the rollout until the control plane has a verdict. `receipt` holds the last known values, even on failure.
 ///
 /// # Errors
 /// Fails if the rollout fails, the control plane remains unreachable, or the user interrupts.
 pub(crate) async fn until_the_end(
     connection: &Connection,
     rollout: &Rollout,
-    stall_timeout: Duration,
+    progress_timeout_ms: Option<i64>,
     display: &mut Display,
     receipt: &mut Receipt,
 ) -> Result<(), Error> {
     tokio::select! {
-        outcome = watch(connection, rollout, stall_timeout, display, receipt) => outcome,
+        outcome = watch(connection, rollout, progress_timeout_ms, display, receipt) => outcome,
         interrupted = tokio::signal::ctrl_c() => {
             interrupted.map_err(anyhow::Error::from)?;
             Err(Error::Interrupted(format!(
@@ -73,17 +67,16 @@ pub(crate) async fn until_the_end(
 async fn watch(
     connection: &Connection,
     rollout: &Rollout,
-    stall_timeout: Duration,
+    progress_timeout_ms: Option<i64>,
     display: &mut Display,
     receipt: &mut Receipt,
 ) -> Result<(), Error> {
     let began = Instant::now();
     let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
     let mut lost: Option<Instant> = None;
-    let mut standstill = StallDetector::default();
     let mut is_redirected = false;
     loop {
-        let status = match open(connection, rollout).await {
+        let status = match open(connection, rollout, progress_timeout_ms).await {
             Ok((first, stream)) => {
                 is_redirected = false;
                 if lost.take().is_some() {
@@ -99,8 +92,6 @@ async fn watch(
                     display,
                     receipt,
                     began,
-                    standstill: &mut standstill,
-                    stall_timeout,
                 };
                 match watched.read(first, stream).await? {
                     End::Completed => return Ok(()),
@@ -140,10 +131,13 @@ async fn watch(
 async fn open(
     connection: &Connection,
     rollout: &Rollout,
+    progress_timeout_ms: Option<i64>,
 ) -> Result<(ServiceView, Streaming<ServiceView>), Status> {
     let request = WatchServiceRequest {
         cluster: connection.cluster.clone(),
         service: Some(rollout.service.clone()),
+        deployment: Some(rollout.deployment.clone()),
+        progress_timeout_ms,
     };
     let opening = async {
         let channel = connection.control_plane.connect().await;
@@ -170,8 +164,6 @@ struct WatchState<'a> {
     display: &'a mut Display,
     receipt: &'a mut Receipt,
     began: Instant,
-    standstill: &'a mut StallDetector,
-    stall_timeout: Duration,
 }
 
 impl WatchState<'_> {
@@ -186,27 +178,10 @@ impl WatchState<'_> {
         loop {
             self.receipt.update(rollout, &view);
             self.display.view(rollout, &view, self.began.elapsed())?;
-            self.standstill
-                .update(&view, &rollout.deployment, self.began.elapsed());
-            let service = view.service.clone().unwrap_or_default();
-            match progress::judge(&service, &rollout.deployment) {
-                RolloutState::InProgress => {}
-                RolloutState::Completed => return Ok(End::Completed),
-                RolloutState::Failed(reason) => {
-                    let next = progress::short(service.task_definition.as_deref());
-                    let service = rollout.service.clone();
-                    return Err(match progress::rolled_back(&view, &rollout.deployment) {
-                        Some(reason) => Error::RolledBack {
-                            service,
-                            reason: format!(
-                                "{}; the service continues with {next}",
-                                wording::event(reason).trim_end_matches('.')
-                            ),
-                        },
-                        None => Error::Rollout { service, reason },
-                    });
-                }
+            if let Some(outcome) = outcome(rollout, &view) {
+                return outcome.map(|()| End::Completed);
             }
+
             view = loop {
                 tokio::select! {
                     message = stream.message() => match message {
@@ -216,35 +191,50 @@ impl WatchState<'_> {
                         }
                         Err(status) => return Ok(End::Lost(status)),
                     },
-                    _ = frame.tick() => {
-                        let elapsed = self.began.elapsed();
-                        self.display.tick(rollout, &view, elapsed)?;
-                        if self.standstill.lasts(self.stall_timeout, elapsed) {
-                            return Err(stands_still(rollout, &service, self.stall_timeout));
-                        }
-                    }
+                    _ = frame.tick() => self.display.tick(rollout, &view, self.began.elapsed())?,
                 }
             };
         }
     }
 }
 
-fn stands_still(rollout: &Rollout, service: &Service, stall_timeout: Duration) -> Error {
-    let ours = progress::find(service, &rollout.deployment);
-    let failure = ours.and_then(views::deployment::newest_failure);
-    let failure = failure.map(|failure| format!("; newest failure: {}", wording::event(failure)));
-    let runs = ours.is_some_and(|ours| ours.running_count() > 0);
-    let failure = failure.or_else(|| {
-        let group = target_group_name(service.load_balancers.first().filter(|_| runs)?.target_group_arn());
-        Some(format!("; new tasks are running, and `ctl target-group health {group}` shows whether they pass their checks"))
-    });
-    Error::Rollout {
-        service: rollout.service.clone(),
-        reason: format!(
-            "no progress within {} (the control plane keeps trying){}",
-            humantime::format_duration(stall_timeout),
-            failure.unwrap_or_default()
-        ),
+/// Returns `None` until the verdict is in.
+fn outcome(rollout: &Rollout, view: &ServiceView) -> Option<Result<(), Error>> {
+    let described = view.service.as_ref()?;
+    // The leader may still be of the last release during an upgrade.
+    let own = progress::find(described, &rollout.deployment);
+    let state = view
+        .verdict
+        .as_deref()
+        .unwrap_or(own.map_or("FAILED", |own| own.rollout_state()));
+
+    let (service, reason) = (
+        rollout.service.clone(),
+        view.failure.as_deref().unwrap_or("its deployment failed"),
+    );
+    let reason = reason.trim_end_matches('.');
+    match state {
+        "SUCCEEDED" | "COMPLETED" => Some(Ok(())),
+        "FAILED" if progress::rolled_back(view, &rollout.deployment).is_some() => {
+            let next = progress::short(described.task_definition.as_deref());
+            let reason = format!("{reason}; the service continues with {next}");
+            Some(Err(Error::RolledBack { service, reason }))
+        }
+        "FAILED" => {
+            let continues = own.is_some_and(|own| {
+                own.status() == "PRIMARY" && own.rollout_state() == "IN_PROGRESS"
+            });
+            let reason = format!(
+                "{reason}{}",
+                if continues {
+                    "; the control plane keeps trying"
+                } else {
+                    ""
+                }
+            );
+            Some(Err(Error::Rollout { service, reason }))
+        }
+        _ => None,
     }
 }
 

@@ -13,15 +13,15 @@
 //! down.
 //!
 //! Restart, failover, scaling, draining and rollout all use this code path. See "Deploy Amazon ECS services by
-//! replacing tasks". The other strategies use it to maintain two `sides`, and shift traffic in `steps`. `monitor`
-//! aborts failing deployments.
+//! replacing tasks". The other strategies use it to maintain two `sides`, and shift traffic in `steps`.
+//! [`crate::verdict`] aborts failing deployments.
 
 pub mod analysis;
 pub mod crashes;
 mod daemon;
+pub mod evidence;
 mod incumbent;
 pub mod losses;
-mod monitor;
 mod pass;
 mod placement;
 pub mod prefetch;
@@ -37,6 +37,7 @@ pub mod trial;
 mod turns;
 pub mod versions;
 pub mod waits;
+pub(crate) mod withholding;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -49,8 +50,8 @@ use crate::state::service::{
 use crate::state::task::{DesiredStatus, NewTask, StopCode, TaskService};
 use crate::state::task_definition::TaskDefinition;
 use crate::{ClusterState, Command, Rejection, Timestamp};
+use evidence::Evidence;
 pub(crate) use incumbent::{incumbent, incumbent_of_next};
-pub use monitor::{BalancerReports, monitor, monitored};
 use pass::Pass;
 pub use queue::Queue;
 pub(crate) use queue::have_same_needs;
@@ -67,9 +68,9 @@ pub trait PassInputs {
     fn deployment_id(&mut self) -> DeploymentId;
     /// Returns a deployment's request counts so far.
     fn counts(&self, deployment: DeploymentId) -> Counts;
-    /// Returns the evidence about a deployment's errors, if it has had requests.
-    fn trial(&self, _deployment: &Deployment) -> Option<trial::Trial> {
-        None
+    /// Returns what the leader has observed of a deployment.
+    fn evidence(&self, _deployment: &Deployment) -> Evidence {
+        Evidence::default()
     }
 }
 
@@ -118,15 +119,23 @@ pub fn advance(
     let old_side = sides::old_side(state, service);
     let old = old_side.as_ref().map(|side| Pass::new(state, side, now));
     let mut pass = Pass::new(state, service, now);
+    let evidence = service
+        .deployment_in_progress()
+        .map(|deployment| outside.evidence(deployment))
+        .unwrap_or_default();
+    let hold = waits::hold(state, service, &evidence, now);
+    if let Some(wait) = hold {
+        pass.extend_trial();
+        pass.defers_stops |= wait == waits::Wait::Baseline;
+    }
+    if let Some(command) = withholding::switch(state, service, &evidence, now) {
+        return Step {
+            commands: vec![command],
+            rest: Rest::No,
+        };
+    }
     if let Some(reach) = &pass.reach {
         return daemon::advance(scratch, &pass, reach, outside);
-    }
-    let trial = service
-        .deployment_in_progress()
-        .and_then(|deployment| outside.trial(deployment));
-    let hold = waits::hold(state, service, trial.as_ref(), now);
-    if hold.is_some() {
-        pass.extend_trial();
     }
 
     let mut moves = Moves::default();

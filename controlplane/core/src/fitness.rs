@@ -144,7 +144,7 @@ fn judge(
 /// health checks show directly whether they still respond.
 fn given_up_at(state: &ClusterState, service: &Service, task: &Task) -> Option<Timestamp> {
     let instance = state.container_instances.get(&task.container_instance)?;
-    let unseen = service.spec.load_balancers.is_empty() || task.last_status < LastStatus::Running;
+    let unseen = service.balancers_of(task).is_empty() || task.last_status < LastStatus::Running;
     (!instance.agent_connected && unseen)
         .then(|| instance.connection_changed_at.after(TASK_LOST_AFTER))
 }
@@ -171,7 +171,7 @@ fn check_result(state: &ClusterState, service: &Service, task: &Task) -> CheckRe
         (checked && task.health != HealthStatus::Healthy) || task.awaited_ports().is_some();
     let extensions = definition.and_then(|definition| definition.content.extensions.as_ref());
     let optional_ports = extensions.map_or(&[][..], |extensions| &extensions.optional_ports);
-    let balancers = &service.spec.load_balancers;
+    let balancers = service.balancers_of(task);
     let is_healthy = |balancer: &ServiceLoadBalancer| {
         matches!(
             task.target_health.get(balancer.group(task.is_alternate())),
@@ -200,7 +200,7 @@ fn check_result(state: &ClusterState, service: &Service, task: &Task) -> CheckRe
     }
     if pending {
         CheckResult::Pending
-    } else if checked || !service.spec.load_balancers.is_empty() {
+    } else if checked || !balancers.is_empty() {
         CheckResult::Healthy
     } else {
         CheckResult::Unchecked

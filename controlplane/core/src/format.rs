@@ -4,6 +4,8 @@
 //! server is a member. It is never rewritten to fit.
 
 use crate::Command;
+use crate::state::release::{Progress, ReleaseChange};
+use crate::state::service::{DeploymentChange, Failure};
 use crate::state::settings::SettingChange;
 use crate::state::settings::aws::AwsChange;
 
@@ -37,6 +39,34 @@ fn addition_in_15(command: &Command) -> Option<&'static str> {
             .iter()
             .any(|group| group.cluster.is_some())
             .then_some("the cluster of an Auto Scaling group"),
+        Command::UpdateService { update, .. } => {
+            let keeps_images = !update.rolls_back && !update.images.is_empty();
+            (keeps_images || !update.terms.is_default())
+                .then_some("a deployment's own digests, timeout or overruled verdict")
+        }
+        Command::ChangeDeployment { change, .. } => matches!(
+            change,
+            DeploymentChange::Withhold(_)
+                | DeploymentChange::Fail {
+                    failure: Failure::Crashes | Failure::OldImage(_) | Failure::Timeout(_),
+                    ..
+                }
+        )
+        .then_some("this change of a deployment"),
+        Command::ChangeReleases { change, .. } => {
+            let (steps, ignores_errors) = match change {
+                ReleaseChange::StartRelease { release, .. } => {
+                    (&release.steps, release.ignores_errors)
+                }
+                ReleaseChange::AdvanceRelease { progress, .. } => match &**progress {
+                    Progress::RollBack { steps, .. } => (steps, false),
+                    _ => return None,
+                },
+                _ => return None,
+            };
+            (ignores_errors || steps.iter().any(|step| step.deployment.is_some()))
+                .then_some("a release's digests or overruled verdict")
+        }
         _ => None,
     }
 }

@@ -131,6 +131,13 @@ pub struct VolumeId {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct DeploymentId(pub u64);
 
+impl DeploymentId {
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        text.strip_prefix("ecs-svc/")?.parse().ok().map(Self)
+    }
+}
+
 impl fmt::Display for DeploymentId {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "ecs-svc/{}", self.0)

@@ -7,6 +7,7 @@
 //!
 //! ```text
 //! action  notify  release           the action log and `ctl why`; incidents; the next step of a release
+//! verdict                           whether a deployment has worked, for every front end
 //! removal  recovery                 the next step in the deletion of a project; when and where the state is backed up
 //! health                            what is down or degraded, and why
 //! host_scaling  patching            adds and removes hosts; updates and reboots them
@@ -14,13 +15,13 @@
 //! apply                             `ClusterState::apply`, the only writer
 //! deployment                        which tasks of a service start and stop
 //! volumes  cost                     snapshots, moves and failovers; the cost of services
-//! scheduler  verdict                which host runs a task; whether a target is healthy or drained
+//! scheduler  target_reports         which host runs a task; whether a target is healthy or drained
 //! automation  delegation            work done later for a user; resources that one cluster's operators manage
 //! no_effect  sealed_url             settings that are only stored; encrypted URLs of hooks and alarms
 //! stopping  retirement              how long a stopping task may finish its requests; which revisions are unused
 //! network  scaling                  links, names and zones; auto scaling
-//! fitness  max_runtime  alarm       whether a task is healthy; whether it has run too long; alarm evaluation
 //! targets  weights  registry        load balancer targets; traffic splits; image retention and copies
+//! fitness  max_runtime  alarm       whether a task is healthy; whether it has run too long; alarm evaluation
 //! change  event_bus  display        names for the audit log; EventBridge events; names of hosts for people
 //! format                            which commands an older server would misread
 //! state                             `ClusterState`, commands, events, documents and all other stored types
@@ -73,6 +74,7 @@ pub mod scheduler;
 pub mod sealed_url;
 pub mod state;
 pub mod stopping;
+pub mod target_reports;
 pub mod targets;
 pub mod time;
 pub mod verdict;

@@ -12,20 +12,19 @@ mod crashes;
 pub mod databases;
 mod job;
 pub mod rollback;
-mod rollout;
 pub mod variables;
 
 use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Range;
 
+use crate::deployment::evidence::Evidence;
 use crate::id::{TaskDefinitionId, TaskId};
 use crate::state::release::{Cause, Failure, Kind, Progress, Release, Status, Step, Verb};
 use crate::state::service::ServiceStatus;
+use crate::verdict::{self, Change, Verdict, Witness};
 use crate::{ClusterState, Timestamp};
 pub use crashes::mark_crash_loops;
-use rollout::Rollout;
-pub use rollout::Stalls;
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Next {
@@ -68,14 +67,8 @@ impl fmt::Display for Wait {
     }
 }
 
-/// `stalled` has the services that have exceeded the progress timeout, from [`Stalls::update`].
 #[must_use]
-pub fn next(
-    state: &ClusterState,
-    release: &Release,
-    stalled: &BTreeSet<String>,
-    now: Timestamp,
-) -> Next {
+pub fn next(state: &ClusterState, release: &Release, witness: Witness<'_>, now: Timestamp) -> Next {
     if state.is_being_restored() {
         return Next::Wait(Wait::Restore);
     }
@@ -93,19 +86,13 @@ pub fn next(
         if !is_changed && !is_awaited {
             continue;
         }
-        let rollout = match rollout::judge(state, release, name, stalled.contains(name)) {
-            failed @ Rollout::Failed(_) => failed,
-            other @ (Rollout::InProgress | Rollout::Completed) => {
-                crashes::judge(state, release, name, now).unwrap_or(other)
-            }
-        };
-        match rollout {
-            Rollout::Completed => continue,
-            Rollout::InProgress => pending.push(name.clone()),
-            Rollout::Failed(failure) if rolls_back(state, release, &failure) => {
+        match judge(state, release, name, witness, now) {
+            Verdict::Succeeded => continue,
+            Verdict::Running | Verdict::Waiting(_) => pending.push(name.clone()),
+            Verdict::Failed(failure) if rolls_back(state, release, &failure) => {
                 return Next::RollBack(failure);
             }
-            Rollout::Failed(failure) => failures.push(failure),
+            Verdict::Failed(failure) => failures.push(failure),
         }
         is_blocked |= is_awaited;
     }
@@ -115,7 +102,7 @@ pub fn next(
         Some(step) => obstacle(state, release, step)
             .map(Next::Wait)
             .or_else(|| job::stop_writers(state, release, step))
-            .unwrap_or(Next::Apply(release.next..release.next + 1)),
+            .unwrap_or_else(|| Next::Apply(next_write(release))),
         None if release.next < release.steps.len() => {
             Next::Apply(release.next..release.steps.len())
         }
@@ -129,6 +116,33 @@ pub fn next(
             draining.map_or(Next::Record(Progress::End(Vec::new())), Next::Wait)
         }
     }
+}
+
+fn judge(
+    state: &ClusterState,
+    release: &Release,
+    name: &str,
+    witness: Witness<'_>,
+    now: Timestamp,
+) -> Verdict {
+    let change = Change {
+        service: &release.id.service(name),
+        deployment: release.services[name].deployment,
+        began: release.created_at,
+        progress_timeout: Some(release.progress_timeout),
+    };
+    verdict::judge(state, change, witness, now)
+}
+
+/// A target group's new health check is part of the revision, so it is written together with its service.
+fn next_write(release: &Release) -> Range<usize> {
+    let steps = &release.steps[release.next..];
+    let is_check =
+        |step: &Step| step.kind == Kind::TargetGroup && step.verb == Verb::Change && !step.is_final;
+    let checks = steps[1..]
+        .iter()
+        .take_while(|step| steps[0].kind == Kind::Service && is_check(step));
+    release.next..release.next + 1 + checks.count()
 }
 
 /// Decides the next action after the failure of this many steps.
@@ -150,14 +164,15 @@ pub fn after_failure(
 
 /// Returns the services that a release has not yet brought to their final revision.
 #[must_use]
-pub fn unfinished_services<'a>(state: &ClusterState, release: &'a Release) -> BTreeSet<&'a str> {
+pub fn unfinished_services<'a>(
+    state: &ClusterState,
+    release: &'a Release,
+    now: Timestamp,
+) -> BTreeSet<&'a str> {
     let steps = release.pending_services();
     let deploying = release.services.iter().filter(|(name, member)| {
         member.deployment.is_some()
-            && !matches!(
-                rollout::judge(state, release, name, false),
-                Rollout::Completed
-            )
+            && judge(state, release, name, &|_| Evidence::default(), now) != Verdict::Succeeded
     });
     steps
         .map(|step| step.name.as_str())

@@ -38,7 +38,6 @@ pub fn remaining_drain(state: &ClusterState, task: &Task, now: Timestamp) -> Opt
     let keeps_serving = service.spec.has_safe_defaults()
         && state.moves_with_volume(task)
         && service
-            .spec
             .target_groups_of(task)
             .all(|group| serves_while_stopping(state, service, group));
     let is_urgent = task.stop_code == Some(StopCode::UserInitiated)
@@ -76,7 +75,6 @@ pub fn is_within_grace(
 
 fn drain_limit(state: &ClusterState, service: &Service, task: &Task) -> Duration {
     let groups = service
-        .spec
         .target_groups_of(task)
         .filter_map(|name| state.target_groups.get(name));
     let delay = groups.map(|group| group.deregistration_delay()).max();

@@ -3,17 +3,18 @@
 //! A task is a target from RUNNING until it is asked to stop, and then it drains. Targets are not stored, so they
 //! cannot be left behind.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use imbl::ordmap::DiffItem;
 
 use crate::Timestamp;
+use crate::fitness::passes_checks;
 use crate::id::{DeploymentId, TargetGroupName, TaskId};
 use crate::resources::Protocol;
 use crate::state::ClusterState;
-use crate::state::document::project::express;
-use crate::state::service::Service;
+use crate::state::service::{GroupCheck, Service};
 use crate::state::target_group::TargetGroup;
 use crate::state::task::{DesiredStatus, LastStatus, Task};
 
@@ -21,6 +22,8 @@ use crate::state::task::{DesiredStatus, LastStatus, Task};
 pub const DRAIN_SECONDS: u32 = 90;
 /// The deregistration delay of a new target group.
 pub const ELB_DRAIN_SECONDS: u32 = 300;
+/// Longer than an application server takes to restart. A site must not hang for a dependency that it may not even need.
+const DEPENDENCY_HOLD: Duration = Duration::from_secs(15);
 const DELAY: &str = "deregistration_delay.timeout_seconds";
 const CONNECTION_TERMINATION: &str = "deregistration_delay.connection_termination.enabled";
 
@@ -40,6 +43,8 @@ pub struct Target {
     pub zone: String,
     /// The deployment that started the task. Responses and latencies are attributed to it.
     pub deployment: Option<DeploymentId>,
+    /// The check of its revision, if the group has another one by now.
+    pub check: Option<GroupCheck>,
 }
 
 /// A target group and its current targets.
@@ -55,6 +60,8 @@ pub struct GroupTargets {
     pub holds_requests: bool,
     /// Load balancers cut nothing at the drain deadline. The task gets its stop signal, and closes its connections itself.
     pub keeps_connections: bool,
+    /// Its responses decide about the deployment of another service.
+    pub is_watched: bool,
 }
 
 /// Returns every target group with its targets, by name.
@@ -81,10 +88,24 @@ pub fn changed_groups<'a>(
             after.service_of(task)
         }));
     }
-    services
-        .into_iter()
-        .flat_map(|service| service.spec.target_groups())
-        .collect()
+    let services = BTreeMap::from_iter(
+        services
+            .into_iter()
+            .map(|service| (Arc::as_ptr(service), service)),
+    )
+    .into_values();
+    let mut groups = BTreeSet::new();
+    for service in services {
+        groups.extend(service.all_target_groups());
+        if service.deployments.len() > 1 {
+            groups.extend(
+                after
+                    .fronts_of(service)
+                    .flat_map(|front| front.spec.target_groups()),
+            );
+        }
+    }
+    groups
 }
 
 /// Returns one target group with its targets.
@@ -98,6 +119,7 @@ pub fn of_group(state: &ClusterState, group: &Arc<TargetGroup>) -> GroupTargets 
         paused_until: None,
         holds_requests: false,
         keeps_connections: false,
+        is_watched: false,
     };
 
     for service in state.services_of_group(name) {
@@ -113,8 +135,41 @@ pub fn of_group(state: &ClusterState, group: &Arc<TargetGroup>) -> GroupTargets 
                     .contains_key(CONNECTION_TERMINATION));
         entry.paused_until = entry.paused_until.max(service.paused_until);
         entry.targets.extend(targets_of(state, service, name));
+
+        for backend in state
+            .siblings(service)
+            .filter(|other| other.deployments.len() > 1)
+        {
+            entry.is_watched |= backend.fails_on_errors();
+            entry.paused_until = entry.paused_until.max(hold_for(state, backend, service));
+        }
     }
     entry
+}
+
+/// Returns until when the requests to `front` wait, because its dependency `backend` has stopped its old task and has no new one yet.
+fn hold_for(state: &ClusterState, backend: &Service, front: &Service) -> Option<Timestamp> {
+    let is_needed = backend
+        .primary()
+        .terms
+        .dependents
+        .contains(&front.id.service);
+    let mut live = state.live_tasks_of(&backend.id);
+    if !is_needed
+        || !backend.is_restarting()
+        || live.any(|task| passes_checks(state, backend, task))
+    {
+        return None;
+    }
+
+    let tasks = state
+        .live_tasks_of(&backend.id)
+        .chain(state.stopped_tasks_of(&backend.id));
+    let stopped_at = tasks
+        .filter(|task| !backend.is_primary(task))
+        .filter_map(|task| task.stopping_at)
+        .max()?;
+    Some(stopped_at.after(DEPENDENCY_HOLD))
 }
 
 /// Returns the targets that `service` has in `group`.
@@ -123,30 +178,33 @@ pub fn targets_of(
     service: &Service,
     group: &TargetGroupName,
 ) -> impl Iterator<Item = Target> {
-    let balancer = service
-        .spec
-        .load_balancers
-        .iter()
-        .find(|balancer| balancer.target_groups().any(|own| own == group));
     let keeps_last = serves_while_stopping(state, service, group);
     let tasks = state
         .live_tasks_of(&service.id)
         .filter(move |task| is_target(task) || (keeps_last && task.was_healthy));
-    let has_udp = state
-        .target_groups
-        .get(group)
-        .is_some_and(|group| group.spec.protocol.has_udp());
+    let spec = state.target_groups.get(group).map(|group| &group.spec);
+    let has_udp = spec.is_some_and(|spec| spec.protocol.has_udp());
     tasks.filter_map(move |task| {
-        let balancer = balancer.filter(|balancer| balancer.group(task.is_alternate()) == group)?;
+        let (_, balancer) = service.routes_to(task).find(|(own, _)| *own == group)?;
         let instance = state.container_instances.get(&task.container_instance)?;
-        let port = express::task_port(state, service, task).unwrap_or(balancer.container_port);
-        let host_port = |protocol| task.host_port(&balancer.container_name, protocol, port);
+        let host_port =
+            |protocol| task.host_port(&balancer.container_name, protocol, balancer.container_port);
+        let routing = service
+            .deployment_of(task)
+            .and_then(|own| own.routing.as_ref());
+        let check =
+            routing.and_then(|routing| routing.checks.get(balancer.group(task.is_alternate())));
         let udp_port = has_udp.then(|| host_port(Protocol::Udp)).flatten();
         Some(Target {
             task: task.id.clone(),
             address: instance.address.clone(),
             port: host_port(Protocol::Tcp).or(udp_port)?,
             udp_port,
+            check: check
+                .filter(|own| {
+                    spec.is_some_and(|spec| !own.is_equivalent(&GroupCheck::from_group(spec)))
+                })
+                .cloned(),
             draining_until: task.draining_until.filter(|_| !keeps_last),
             suspect: !instance.agent_connected,
             deployment: task.service.as_ref().map(|service| service.deployment),
@@ -203,17 +261,10 @@ fn is_target(task: &Task) -> bool {
 }
 
 impl ClusterState {
-    #[must_use]
-    pub fn is_http_group(&self, name: &TargetGroupName) -> bool {
-        self.target_groups
-            .get(name)
-            .is_some_and(|group| group.spec.protocol.is_http())
-    }
-
-    /// Returns the target groups that send requests to a task while it runs: those of its service.
+    /// Returns the target groups that send requests to a task while it runs: those of its revision.
     pub fn target_groups_of(&self, task: &Task) -> impl Iterator<Item = &TargetGroupName> {
         let service = self.service_of(task).into_iter();
-        service.flat_map(move |service| service.spec.target_groups_of(task))
+        service.flat_map(move |service| service.target_groups_of(task))
     }
 
     /// Returns the drain deadline for a task stopped now, or `None` if no load balancer can have sent it a request.

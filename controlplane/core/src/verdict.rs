@@ -1,246 +1,209 @@
-//! Combines load balancer reports to decide whether a target is healthy or has drained.
+//! Decides whether a deployment has worked. `ctl service update`, releases, Express, stacks and the console all ask [`judge`].
 //!
-//! A target becomes healthy when every load balancer reports it healthy, and unhealthy when every load balancer that
-//! knows it reports it unhealthy. Otherwise the verdict is unchanged. Unresponsive load balancers are ignored, because
-//! they may have failed along with the target's host.
-//!
-//! A target has drained when every registered load balancer, even an unresponsive one, reports it drained. After the
-//! deregistration delay, it is enough for a load balancer to have persisted that the target is draining. Where
-//! [`targets::signals_early`], TCP connections and endless streams do not hold the drain up.
+//! [`monitor()`] acts on the same rules: it fails a deployment in progress, and rolls it back. Where a service's settings rule that out,
+//! as those of the plain ECS API do, the deployment keeps trying, and only the change that waits for it fails.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+mod crashes;
+mod monitor;
+
 use std::time::Duration;
 
-use crate::id::{NodeId, TargetGroupName, TaskId};
-use crate::network::names;
-use crate::state::service::Service;
-use crate::state::task::{DesiredStatus, LastStatus, TargetHealth, Task};
-use crate::{ClusterState, Command, Timestamp, stopping, targets};
+use crate::deployment::evidence::Evidence;
+use crate::deployment::waits::{self, Wait};
+use crate::fitness::{first_start, passes_checks};
+use crate::id::{DeploymentId, ServiceId, TaskId};
+use crate::state::release::{self, Cause, Kind};
+use crate::state::service::{Deployment, Failure, RolloutState, Service, ServiceStatus};
+use crate::state::task::StopCode;
+use crate::{ClusterState, Timestamp, health, wording};
+pub use monitor::{BalancerReports, monitor, monitored};
 
-/// Time for load balancers to report that they cut the remaining requests at the drain deadline. A load balancer that
-/// has not yet learned the deadline, after an election longer than the deregistration delay, has not cut any.
-const DRAIN_REPORT_GRACE: Duration = Duration::from_secs(2);
-
-/// How long streams may end by themselves, because not all of them are endless.
-const STREAM_WAIT: Duration = Duration::from_secs(10);
-
-/// One target as one load balancer sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum TargetView {
-    Serving(TargetHealth),
-    /// Draining, but the routing table is not yet on disk. A load balancer that crashes now would resume sending
-    /// requests to the target.
-    Saving,
-    Draining,
-    /// Draining, with only upgraded connections and event streams left.
-    Streaming,
-    /// This load balancer has no requests in flight to the target and will send no more.
-    Drained,
+pub enum Verdict {
+    Running,
+    /// Its tasks are not the reason for which it has not ended.
+    Waiting(Wait),
+    Succeeded,
+    Failed(release::Failure),
 }
 
-/// Everything that one load balancer reported last.
-pub type NodeView = BTreeMap<(TargetGroupName, TaskId), TargetView>;
-
-/// The latest load balancer reports.
-#[derive(Debug, Default)]
-pub struct Reports {
-    pub views: BTreeMap<NodeId, Arc<NodeView>>,
-    /// Nodes that have not reported recently.
-    pub silent: BTreeSet<NodeId>,
-    /// No DNS answer that a client may still have cached is older than this.
-    pub names_in_force: Timestamp,
+/// One service's part of a change.
+#[derive(Debug, Clone, Copy)]
+pub struct Change<'a> {
+    pub service: &'a ServiceId,
+    /// `None` if the change only waits for the service.
+    pub deployment: Option<DeploymentId>,
+    /// Crashes and stalls from before this time do not fail the change, so a repeated one gets its own chance.
+    pub began: Timestamp,
+    /// Replaces the deployment's timeout.
+    pub progress_timeout: Option<Duration>,
 }
 
-/// Returns the changes of verdict that the reports call for.
+/// Returns the leader's evidence about a deployment.
+pub type Witness<'a> = &'a (dyn Fn(&Deployment) -> Evidence + Sync);
+
 #[must_use]
-pub fn judge(state: &ClusterState, reports: &Reports, now: Timestamp) -> Vec<Command> {
-    let mut commands = Vec::new();
-    for service in state
-        .services_with_tasks()
-        .filter(|service| !service.spec.load_balancers.is_empty())
-    {
-        for task in state.live_tasks_of(&service.id) {
-            let mut groups = service.spec.target_groups_of(task);
-            if task.draining_until.is_some() {
-                if names::has_left(state, task, reports.names_in_force, now)
-                    && groups.all(|group| drained(state, reports, service, group, task, now))
-                {
-                    commands.push(Command::FinishDrain {
-                        task: task.id.clone(),
-                    });
-                }
-            } else if task.desired_status == DesiredStatus::Running
-                && task.last_status == LastStatus::Running
-            {
-                let changed = |group| health(state, reports, group, task, now);
-                commands.extend(groups.filter_map(changed));
-            }
-        }
-    }
-    commands
-}
-
-fn drained(
+pub fn judge(
     state: &ClusterState,
-    reports: &Reports,
-    service: &Service,
-    group: &TargetGroupName,
-    task: &Task,
+    change: Change<'_>,
+    witness: Witness<'_>,
     now: Timestamp,
-) -> bool {
-    let until = task.draining_until.unwrap_or(now);
-    let began = task.stopping_at.unwrap_or(until);
-    let overdue = now.distance(began) > until.since(began) + DRAIN_REPORT_GRACE;
-
-    // Load balancers cannot report on a target that is in no routing table.
-    let is_listed = || {
-        state.target_groups.contains_key(group)
-            && targets::targets_of(state, service, group).any(|target| target.task == task.id)
+) -> Verdict {
+    let failed = |cause, reason: &str, deployment: Option<&Deployment>| {
+        Verdict::Failed(explain(state, change.service, cause, reason, deployment))
     };
-    if (overdue && !is_listed()) || targets::serves_while_stopping(state, service, group) {
-        return true;
+    let failed_with = |failure: &Failure, deployment: &Deployment| {
+        let cause = if matches!(failure, Failure::Timeout(_)) {
+            Cause::Timeout
+        } else {
+            Cause::Deployment
+        };
+        failed(cause, &failure.to_string(), Some(deployment))
+    };
+    let service = state.services.get(change.service);
+    let Some(service) = service.filter(|service| service.status == ServiceStatus::Active) else {
+        return failed(Cause::Replaced, "it was deleted", None);
+    };
+
+    let primary = service.primary();
+    let own = change
+        .deployment
+        .and_then(|id| service.find_deployment(id))
+        .unwrap_or(primary);
+    match (own.rollout_state, &own.failure) {
+        (RolloutState::Failed, Some(failure)) => return failed_with(failure, own),
+        (RolloutState::Failed, None) => {
+            return failed(Cause::Deployment, "its deployment failed", Some(own));
+        }
+        _ if own.id == primary.id => {}
+        _ if primary.rolls_back && !own.rolls_back => {
+            return failed(Cause::Deployment, "it was rolled back", Some(own));
+        }
+        (RolloutState::Completed, _) => return Verdict::Succeeded,
+        // A restart, such as for a new secret, deploys the same revision and takes the place of the change's deployment.
+        (RolloutState::InProgress, _) if own.task_definition == primary.task_definition => {
+            return judge(
+                state,
+                Change {
+                    deployment: Some(primary.id),
+                    ..change
+                },
+                witness,
+                now,
+            );
+        }
+        (RolloutState::InProgress, _) => {
+            return failed(
+                Cause::Replaced,
+                &format!("another client updated it to {}", primary.task_definition),
+                None,
+            );
+        }
     }
 
-    // Only the agent can tell whether a TCP connection has a request. Without an agent that does, connections get as long as streams.
-    let signals_early = targets::signals_early(state, service, group);
-    let streams_are_overdue = signals_early && now.distance(began) >= STREAM_WAIT;
-    let agent_drains = signals_early && stopping::agent_drains(state, task, now);
-    let is_left_to_agent = !state.is_http_group(group) && (agent_drains || streams_are_overdue);
+    // The verdict comes after the rollback has begun, so that the user learns of both.
+    let evidence = witness(primary);
+    if monitor::fault_to_record(state, service, &evidence, now).is_some() {
+        return Verdict::Running;
+    }
+    if let Some(failure) = fault(state, service, change, &evidence, now) {
+        return failed_with(&failure, primary);
+    }
 
-    let key = (group.clone(), task.id.clone());
-    state.load_balancer_nodes.keys().all(|node| {
-        let view = reports.views.get(node).and_then(|view| view.get(&key));
-        let_go(view, overdue || is_left_to_agent)
-            || (streams_are_overdue && view == Some(&TargetView::Streaming))
-    })
-}
-
-/// Returns whether a load balancer has released the target. A node that never reports is eventually deregistered, which
-/// ends the wait.
-fn let_go(view: Option<&TargetView>, overdue: bool) -> bool {
-    match view {
-        Some(TargetView::Drained) => true,
-        Some(TargetView::Draining | TargetView::Streaming) => overdue,
-        Some(TargetView::Serving(_) | TargetView::Saving) | None => false,
+    if primary.rollout_state == RolloutState::InProgress {
+        waits::current(state, service, &evidence, now).map_or(Verdict::Running, Verdict::Waiting)
+    } else if service.dormancy.failed > 0 {
+        failed(
+            Cause::Exited,
+            "its task failed, and its restart policy does not replace it",
+            Some(primary),
+        )
+    } else if change.deployment.is_some() && crashes::may_repeat(state, service, now) {
+        Verdict::Waiting(Wait::Crashes)
+    } else {
+        Verdict::Succeeded
     }
 }
 
-fn health(
+/// Returns what is wrong with the tasks of the primary deployment, which may have completed while the rest of its change runs.
+fn fault(
     state: &ClusterState,
-    reports: &Reports,
-    group: &TargetGroupName,
-    task: &Task,
-    at: Timestamp,
-) -> Option<Command> {
-    let key = (group.clone(), task.id.clone());
-    let seen: Vec<Option<&TargetHealth>> = state
-        .load_balancer_nodes
-        .keys()
-        .filter(|node| !reports.silent.contains(node))
-        .map(|node| match reports.views.get(node)?.get(&key)? {
-            TargetView::Serving(health) => Some(health),
-            TargetView::Saving
-            | TargetView::Draining
-            | TargetView::Streaming
-            | TargetView::Drained => None,
-        })
-        .collect();
-    let known = task.target_health.get(group);
-    let verdict = verdict(&seen, known)?;
-    (known != Some(&verdict)).then(|| Command::SetTargetHealth {
-        task: task.id.clone(),
-        target_group: group.clone(),
-        health: verdict,
-        at,
+    service: &Service,
+    change: Change<'_>,
+    evidence: &Evidence,
+    now: Timestamp,
+) -> Option<Failure> {
+    if change.deployment.is_some() && crashes::is_looping(state, service, change.began, now) {
+        return Some(Failure::Crashes);
+    }
+    if let Some(error) = waits::old_image(state, service) {
+        return Some(Failure::OldImage(error.to_owned()));
+    }
+
+    let deployment = service.deployment_in_progress()?;
+    let timeout = change
+        .progress_timeout
+        .unwrap_or_else(|| waits::progress_timeout(service));
+    (evidence.stalled_for.min(now.distance(change.began)) > timeout).then(|| {
+        let obstacle = obstacle(state, service).filter(|_| deployment.newest_failure.is_none());
+        let obstacle = obstacle.map(|text| format!("; {}", text.trim_end_matches('.'))).unwrap_or_default();
+        let mut text = format!("no progress within {}{obstacle}", humantime::format_duration(timeout));
+        if first_start::is_under_way(state, service) {
+            text += "; this first start may be importing data, which needs a longer --progress-timeout; if the task is stopped before \
+                it is healthy, delete its new volume";
+        }
+        Failure::Timeout(text)
     })
 }
 
-fn verdict(seen: &[Option<&TargetHealth>], known: Option<&TargetHealth>) -> Option<TargetHealth> {
-    let mut told = seen.iter().flatten();
-    if !seen.is_empty()
-        && seen
-            .iter()
-            .all(|health| *health == Some(&TargetHealth::Healthy))
-    {
-        return Some(TargetHealth::Healthy);
-    }
-    let unhealthy = |health: &&&TargetHealth| matches!(health, TargetHealth::Unhealthy { .. });
-    if told.clone().count() > 0 && told.clone().all(|health| unhealthy(&health)) {
-        return told.next().map(|health| (*health).clone());
-    }
-    // A newly started load balancer has no results yet, so keep the previous verdict.
-    match known {
-        Some(TargetHealth::Healthy | TargetHealth::Unhealthy { .. }) => None,
-        Some(TargetHealth::Initial { .. }) | None => told
-            .find(|health| matches!(health, TargetHealth::Initial { .. }))
-            .map(|health| (*health).clone()),
+fn obstacle(state: &ClusterState, service: &Service) -> Option<String> {
+    service.problem.as_deref().map(wording::event).or_else(|| {
+        let mut tasks = state.live_tasks_of(&service.id);
+        let task =
+            tasks.find(|task| service.is_primary(task) && !passes_checks(state, service, task))?;
+        let reason = health::unready_cause(state, task)
+            .or_else(|| health::task(state, task, task.created_at).reason);
+        Some(reason.unwrap_or_else(|| format!("task {} is not healthy yet", task.id)))
+    })
+}
+
+/// Adds the deployment's newest task failure to a reason, and names the task whose log may explain it.
+pub(crate) fn explain(
+    state: &ClusterState,
+    service: &ServiceId,
+    cause: Cause,
+    reason: &str,
+    deployment: Option<&Deployment>,
+) -> release::Failure {
+    let newest = deployment.and_then(|deployment| deployment.newest_failure.as_deref());
+    let newest = newest.map(|failure| format!("; newest failure: {}", wording::event(failure)));
+    release::Failure {
+        cause,
+        rejected_for: None,
+        kind: Kind::Service,
+        name: service.service.to_string(),
+        reason: format!("{reason}{}", newest.unwrap_or_default()),
+        task: deployment.and_then(|deployment| telling_task(state, service, deployment.id)),
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn unhealthy() -> TargetHealth {
-        TargetHealth::Unhealthy {
-            reason: "Target.Timeout".into(),
-            description: "Request timed out".into(),
-        }
-    }
-
-    fn initial() -> TargetHealth {
-        TargetHealth::Initial {
-            reason: "Elb.InitialHealthChecking".into(),
-            description: String::new(),
-        }
-    }
-
-    #[test]
-    fn a_target_is_healthy_when_every_load_balancer_says_so() {
-        let healthy = TargetHealth::Healthy;
-        assert_eq!(
-            verdict(&[Some(&healthy), Some(&healthy)], None),
-            Some(TargetHealth::Healthy)
-        );
-        assert_eq!(verdict(&[Some(&healthy), None], None), None);
-        assert_eq!(
-            verdict(&[Some(&healthy), Some(&initial())], None),
-            Some(initial())
-        );
-        assert_eq!(verdict(&[], None), None);
-    }
-
-    #[test]
-    fn a_drain_ends_by_its_deadline_only_where_the_deadline_is_known() {
-        let serving = TargetView::Serving(TargetHealth::Healthy);
-        assert!(let_go(Some(&TargetView::Drained), false));
-        assert!(!let_go(Some(&TargetView::Draining), false));
-        assert!(let_go(Some(&TargetView::Draining), true));
-        assert!(!let_go(Some(&TargetView::Saving), true));
-        assert!(!let_go(Some(&serving), true));
-        assert!(!let_go(None, true));
-    }
-
-    #[test]
-    fn a_load_balancer_that_has_just_started_changes_no_verdict() {
-        assert_eq!(
-            verdict(&[Some(&initial())], Some(&TargetHealth::Healthy)),
-            None
-        );
-        assert_eq!(verdict(&[Some(&initial())], Some(&unhealthy())), None);
-    }
-
-    #[test]
-    fn one_of_two_load_balancers_alone_does_not_condemn_a_target() {
-        let healthy = TargetHealth::Healthy;
-        assert_eq!(
-            verdict(&[Some(&healthy), Some(&unhealthy())], Some(&healthy)),
-            None
-        );
-        assert_eq!(
-            verdict(&[None, Some(&unhealthy())], Some(&healthy)),
-            Some(unhealthy())
-        );
-    }
+/// Returns the deployment's newest task that crashed, or else its newest one that ran.
+fn telling_task(
+    state: &ClusterState,
+    service: &ServiceId,
+    deployment: DeploymentId,
+) -> Option<TaskId> {
+    let tasks = state
+        .live_tasks_of(service)
+        .chain(state.stopped_tasks_of(service));
+    let own = tasks.filter(|task| {
+        task.service
+            .as_ref()
+            .is_some_and(|of| of.deployment == deployment)
+    });
+    let best = own.max_by_key(|task| {
+        let has_crashed = task.stop_code == Some(StopCode::EssentialContainerExited);
+        (has_crashed, task.running_since.is_some(), task.created_at)
+    });
+    best.map(|task| task.id.clone())
 }

@@ -12,6 +12,8 @@ pub(crate) const SEE_TROUBLESHOOTING: &str =
 
 /// Starts the reason of a running container whose mapped ports accept no connections.
 pub(crate) const PORT_WARNING: &str = "PortWarning: ";
+/// Starts the reason of a container that has started from a cached image, because its pull has failed.
+pub(crate) const CACHED_IMAGE_WARNING: &str = "CachedImageWarning: ";
 /// The stopped reason of a task that ended by itself, as opposed to one that was evicted or lost its host.
 pub(crate) const ESSENTIAL_EXITED: &str = "Essential container in task exited";
 

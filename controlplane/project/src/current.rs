@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_core::id::TaskDefinitionId;
 use roadstead_core::state::release::{Declarations, Kind};
+use roadstead_core::state::service::ResolvedImage;
 use roadstead_proto::console::Schedule;
 use roadstead_proto::ecs::{Service, Tag, TaskDefinition};
 use roadstead_proto::elb::{self, Listener, LoadBalancer, Rule, TargetGroup};
@@ -47,6 +48,9 @@ pub struct Current {
     pub services: BTreeMap<String, Service>,
     /// By service: the revision of its last completed deployment.
     pub completed: BTreeMap<String, TaskDefinitionId>,
+    /// By service: the digests of its newest deployment, and of its last completed one.
+    pub images: BTreeMap<String, Vec<ResolvedImage>>,
+    pub completed_images: BTreeMap<String, Vec<ResolvedImage>>,
     /// By service: the volumes and host paths that its current revision writes to.
     pub written_data: BTreeMap<String, Vec<String>>,
     /// The services whose desired count auto scaling manages.

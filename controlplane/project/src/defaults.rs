@@ -1,5 +1,6 @@
 //! The defaults of services that a project or `ctl` creates. Services that are created through the AWS API keep ECS's defaults.
 
+pub use roadstead_core::state::service::DAEMON_HEALTHY_PERCENT;
 use roadstead_proto::ecs::{CreateServiceRequest, DeploymentCircuitBreaker, Service};
 use roadstead_proto::elb::Matcher;
 
@@ -14,10 +15,13 @@ pub fn add_safety(request: &mut CreateServiceRequest) {
 }
 
 pub(crate) fn add_safety_with(request: &mut CreateServiceRequest, min_ready_seconds: i32) {
-    if request.scheduling_strategy() == DAEMON {
-        return;
-    }
+    let is_daemon = request.scheduling_strategy() == DAEMON;
     let configuration = request.deployment_configuration.get_or_insert_default();
+    if is_daemon {
+        configuration
+            .minimum_healthy_percent
+            .get_or_insert(DAEMON_HEALTHY_PERCENT);
+    }
     configuration
         .min_ready_seconds
         .get_or_insert(min_ready_seconds);

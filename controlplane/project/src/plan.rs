@@ -1,6 +1,7 @@
 //! Compares a project with the cluster, and lists the changes in order. Dry runs, releases and rollbacks all use [`plan`].
 
 mod confirm;
+pub(crate) mod deployment;
 mod jobs;
 mod lost_routes;
 pub(crate) mod merge;
@@ -63,12 +64,13 @@ pub fn plan(project: &Spec, current: &Current) -> Vec<Change> {
         .into_iter()
         .partition(|change| change.kind == Kind::Service);
     changes.extend(services);
-    changes.extend(routing::plan(project, current));
+    let routes = routing::plan(project, current);
+    changes.extend(routes.iter().cloned());
     changes.extend(
         project
             .services
             .iter()
-            .map(|service| service::plan(project, service, current)),
+            .map(|service| service::plan(project, service, current, &routes)),
     );
     changes.extend(other_deletions);
     let removed = if project.policy.deletes_removed_routes {
@@ -86,6 +88,7 @@ pub fn plan(project: &Spec, current: &Current) -> Vec<Change> {
     prune::protect_kept_services(project, current, &mut changes);
     restrictions::protect_moved_routes(project, current, &mut changes);
     order::sort(project, current, &mut changes);
+    deployment::order_checks(project, &mut changes);
     changes
 }
 

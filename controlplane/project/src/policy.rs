@@ -39,6 +39,8 @@ pub struct Policy {
     pub needs_record: bool,
     /// Every release replaces the tasks.
     pub always_deploys: bool,
+    /// No tag is resolved again.
+    pub keeps_images: bool,
     /// The steps are written together with the release, because the client reads their result at once.
     pub applies_at_once: bool,
     pub min_ready_seconds: i32,
@@ -84,6 +86,7 @@ impl Policy {
     pub fn for_variables() -> Self {
         Self {
             deploys_before_routing: true,
+            keeps_images: true,
             ..Self::for_rollback()
         }
     }

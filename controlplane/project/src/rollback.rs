@@ -85,6 +85,14 @@ pub fn spec(
     spec.record.writers = undo.baseline.writers.iter().cloned().collect();
 
     let (mut rollback, mut balancers) = (Rollback::default(), BTreeMap::new());
+    for step in undo.steps.iter().rev() {
+        let images = step
+            .deployment
+            .iter()
+            .map(|plan| (step.name.clone(), plan.previous_images.clone()));
+        rollback.images.extend(images);
+    }
+
     // Listeners sort before rules.
     for ((kind, name), History { earliest, steps }) in histories(&undo.steps)? {
         rollback.steps.insert((kind, name.clone()), steps);

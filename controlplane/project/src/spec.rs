@@ -58,6 +58,8 @@ pub struct Spec {
     pub configuration: Option<Arc<Configuration>>,
     pub variable_changes: Vec<VariableChange>,
     pub external_volumes: BTreeSet<String>,
+    /// By image: the digest that its tag has now.
+    pub tags: BTreeMap<String, wire::TagDigest>,
     /// In a rollback, the other fields have only the resources that return to an earlier state.
     pub rollback: Option<Rollback>,
 }
@@ -70,6 +72,8 @@ pub struct Rollback {
     pub(crate) deletions: BTreeSet<(Kind, String)>,
     /// By resource: the steps to undo, oldest first.
     pub(crate) steps: BTreeMap<(Kind, String), Vec<Changed>>,
+    /// By service: the digests that it ran before.
+    pub(crate) images: BTreeMap<String, Vec<roadstead_core::state::service::ResolvedImage>>,
 }
 
 /// The fields that one step has changed.
@@ -122,6 +126,9 @@ pub struct Job {
     /// It names a family until [`crate::Action::pin`] adds the revision.
     pub run: RunTaskRequest,
     pub restarts: u32,
+    /// Its revision has succeeded before, but with an image that its tag no longer names.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_new_image: bool,
 }
 
 #[derive(Debug, Default, Clone, PartialEq)]
@@ -158,6 +165,7 @@ impl Spec {
         };
         let job = |job: wire::JobSpec| Job {
             restarts: job.restarts(),
+            has_new_image: false,
             run: job.run_task.unwrap_or_default(),
         };
         let mut converted = Self {
@@ -188,10 +196,18 @@ impl Spec {
             configuration: None,
             variable_changes: Vec::new(),
             external_volumes: spec.external_volumes.into_iter().collect(),
+            tags: spec
+                .tags
+                .into_iter()
+                .map(|tag| (tag.image().to_owned(), tag))
+                .collect(),
             only: spec.only.into_iter().collect(),
             rollback: None,
         };
         converted.check_size()?;
+        for digest in converted.tags.values().flat_map(|tag| &tag.digest) {
+            digest.parse::<roadstead_core::state::registry::Digest>()?;
+        }
         converted.record.writers = writers::declared_writers(&converted);
         Ok(converted)
     }
@@ -212,6 +228,7 @@ impl Spec {
             self.scaling.len(),
             self.new_secrets.len(),
             self.new_certificates.len(),
+            self.tags.len(),
         ];
         if counts.iter().sum::<usize>() > MAX_RESOURCES || self.depends_on.len() > MAX_DEPENDENTS {
             return Err(Rejection::invalid(format!(

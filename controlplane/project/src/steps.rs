@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use roadstead_core::state::release::{Difference, Kind, Step, Verb};
 
 use crate::difference::HIDDEN;
+use crate::plan::deployment;
 use crate::spec::writers::successors;
 use crate::storage::written_data;
 use crate::{Action, Change, Current, Revision, Spec, rollback};
@@ -41,6 +42,7 @@ pub fn from_plan(project: &Spec, current: &Current, changes: &[Change]) -> Vec<(
                 .filter(|_| change.kind == Kind::Service)
                 .cloned(),
             is_final: change.is_final,
+            deployment: deployment::planned(project, current, changes, change).map(Box::new),
             fields: rollback::restorable(current, change),
             ..Step::new(change.action.verb(), change.kind, &change.name)
         };

@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use roadstead_core::id::{ContainerInstanceId, NodeId};
 use roadstead_core::state::service::comparison::Comparison;
 use roadstead_core::state::service::{Deployment, TrafficAnalysis};
-use roadstead_core::verdict::{NodeView, TargetView};
+use roadstead_core::target_reports::{NodeView, TargetView};
 use roadstead_proto::agent::AgentInstruction;
 use roadstead_proto::lb::NodeReport;
 use tokio::sync::{Notify, Semaphore, mpsc, watch};

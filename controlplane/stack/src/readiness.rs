@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use roadstead_core::health::{self, Health, Traffic};
-use roadstead_core::id::{ClusterName, ServiceId, ServiceName};
+use roadstead_core::id::{ClusterName, DeploymentId, ServiceId, ServiceName};
 use roadstead_core::state::document::stack::{Stack, Status};
 use roadstead_core::state::document::{self, acme};
-use roadstead_core::state::service::{RolloutState, Service, ServiceStatus};
+use roadstead_core::state::release::Cause;
+use roadstead_core::state::service::{Service, ServiceStatus};
+use roadstead_core::verdict::{self, Change, Verdict, Witness};
 use roadstead_core::{ClusterState, Timestamp, arn};
 use serde_json::Value;
 
@@ -15,9 +17,6 @@ use crate::resource::{Wait, Waiting};
 
 /// As in AWS.
 const TIMEOUT: Duration = Duration::from_hours(3);
-/// A new service may crash until the others in its stack have started.
-const FIRST_START_TIMEOUT: Duration = Duration::from_mins(5);
-const MAX_FAILED_TASKS: u32 = 3;
 /// A load balancer that does not answer must not hold up the stack.
 const PORT_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -31,6 +30,7 @@ pub struct World<'a> {
     pub port_error: &'a (dyn Fn(u16) -> Option<String> + Sync),
     /// Whether every load balancer has the current routing table.
     pub is_routed: bool,
+    pub witness: Witness<'a>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,7 +51,14 @@ pub(crate) fn check(world: World<'_>, waiting: &Waiting, is_rollback: bool) -> R
             service,
             deployment,
         } => match find_service(world.state, service) {
-            Some(service) => of_deployment(world, service, deployment, elapsed),
+            Some(service) => {
+                return of_deployment(
+                    world,
+                    service,
+                    DeploymentId::parse(deployment),
+                    waiting.since,
+                );
+            }
             None => Readiness::Failed("The service was deleted.".to_owned()),
         },
         Wait::ServiceDeletion { service } => {
@@ -105,54 +112,52 @@ fn find_service<'a>(state: &'a ClusterState, service_arn: &str) -> Option<&'a Se
     (service.status != ServiceStatus::Inactive).then_some(service)
 }
 
-fn of_deployment(world: World<'_>, service: &Service, id: &str, elapsed: Duration) -> Readiness {
-    let row = health::service(world.state, service, Traffic::default(), world.now);
-    let (health, reason) = row.map_or((Health::Down, None), |row| (row.health, row.reason));
+/// Judges a service that is complete as a resource. Its tasks may start to crash while the stack waits for others, and a new health
+/// check of its target group deploys it too.
+pub(crate) fn of_finished_service(world: World<'_>, stack: &Stack, service_arn: &str) -> Readiness {
+    let own = find_service(world.state, service_arn).and_then(|service| {
+        let all = service
+            .all_deployments(world.now)
+            .map(|(deployment, _)| deployment);
+        let mut recent = all.take_while(|deployment| deployment.created_at >= stack.updated_at);
+        let own = recent.find(|deployment| {
+            deployment.request_id.as_ref() == Some(&stack.operation.id) && !deployment.rolls_back
+        })?;
+        Some(of_deployment(world, service, Some(own.id), own.created_at))
+    });
+    own.unwrap_or(READY)
+}
 
-    let past = service.history.iter().map(|past| &past.deployment);
-    let mut all = service.deployments.iter().chain(past);
-    let Some(deployment) = all.find(|deployment| deployment.id.to_string() == id) else {
-        return Readiness::Failed(format!(
-            "Service {} no longer has the deployment {id}.",
-            service.id.service
-        ));
+fn of_deployment(
+    world: World<'_>,
+    service: &Service,
+    deployment: Option<DeploymentId>,
+    began: Timestamp,
+) -> Readiness {
+    let change = Change {
+        service: &service.id,
+        deployment,
+        began,
+        progress_timeout: None,
     };
-
-    let mut cause = reason.unwrap_or_default();
-    if let Some(failure) = deployment
-        .newest_failure
-        .as_ref()
-        .filter(|failure| !cause.contains(failure.trim_end_matches('.')))
-    {
-        cause = format!("{cause} {failure}").trim_start().to_owned();
-    }
-
-    let retries_forever = service
-        .spec
-        .deployment_configuration
-        .circuit_breaker
-        .is_some_and(|breaker| breaker.retry_first_deployment);
-    let never_starts = retries_forever
-        && service.completed.is_empty()
-        && deployment.failed_tasks >= MAX_FAILED_TASKS
-        && elapsed > FIRST_START_TIMEOUT;
-    if deployment.failure.is_some()
-        || deployment.rollout_state == RolloutState::Failed
-        || never_starts
-    {
-        return Readiness::Failed(format!(
-            "The deployment of service {} failed. {cause}",
-            service.id.service
-        ));
-    }
-
-    // A later deployment, as from `ctl service restart`, takes the place of the stack's.
-    let is_complete = service.primary().rollout_state == RolloutState::Completed;
-    match health {
-        Health::Healthy | Health::Idle | Health::Degraded if is_complete => READY,
-        Health::Down | Health::Degraded => Readiness::Pending(Some(cause)),
-        Health::Healthy | Health::Idle | Health::Changing => {
-            Readiness::Pending(service.problem.clone())
+    match verdict::judge(world.state, change, world.witness, world.now) {
+        Verdict::Succeeded => READY,
+        // A rollback of the stack would work against the pipeline that has deployed since.
+        Verdict::Failed(failure) if failure.cause == Cause::Replaced && deployment.is_some() => {
+            of_deployment(world, service, None, began)
+        }
+        Verdict::Failed(failure) => Readiness::Failed(format!(
+            "The deployment of service {} failed: {}.",
+            failure.name,
+            failure.reason.trim_end_matches('.')
+        )),
+        Verdict::Waiting(wait) => Readiness::Pending(Some(format!("It waits for {wait}."))),
+        Verdict::Running => {
+            let row = health::service(world.state, service, Traffic::default(), world.now);
+            let cause = row
+                .filter(|row| matches!(row.health, Health::Down | Health::Degraded))
+                .and_then(|row| row.reason);
+            Readiness::Pending(cause.or_else(|| service.problem.clone()))
         }
     }
 }

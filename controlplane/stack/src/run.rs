@@ -239,6 +239,17 @@ impl Run {
             {
                 Next::Take(Step::Annotate(logical_id))
             }
+            (Some(current), None)
+                if current.type_name == "AWS::ECS::Service"
+                    && self.dry_run.is_none()
+                    && !self.is_rollback() =>
+            {
+                match readiness::of_finished_service(world, &self.stack, &current.id) {
+                    Readiness::Ready(_) => Next::Settled,
+                    Readiness::Pending(_) => Next::Wait,
+                    Readiness::Failed(cause) => Next::Take(Step::Fail { logical_id, cause }),
+                }
+            }
             (Some(_), None) => Next::Settled,
         }
     }

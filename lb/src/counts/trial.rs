@@ -1,13 +1,20 @@
 //! Counts the evidence about a new version. Only rollouts write it, so all workers share one lock.
 
+use std::collections::BTreeSet;
+
 use parking_lot::Mutex;
 use roadstead_proto::lb::TrialCounts;
 
 /// Fewer errors are no reason to send any other request to the old version.
 const ERRORS_BEFORE_DIVERTING: u64 = 3;
 
+/// An old page may send requests that only its own version understands, so the errors of fewer such browsers are no evidence.
+const MIN_OLD_PAGES: usize = 3;
+
 /// One of 64 classes of requests, as a bit.
 pub(crate) type Route = u64;
+/// A hash of a client. Its size bounds the memory for clients, and a collision only moves a page early.
+pub(crate) type ClientId = u16;
 
 #[derive(Debug, Default)]
 pub(crate) struct Trial(Mutex<State>);
@@ -19,6 +26,10 @@ struct State {
     failed_routes: Route,
     /// The routes whose next request goes to the old version.
     owed_controls: Route,
+    /// The browsers whose last navigation went to the new version.
+    new_pages: BTreeSet<ClientId>,
+    /// The other browsers that the new version has failed.
+    failed_old_pages: BTreeSet<ClientId>,
 }
 
 impl Trial {
@@ -44,11 +55,37 @@ impl Trial {
         counts.control_errors += u64::from(has_failed);
     }
 
+    pub(crate) fn count_probe(&self, has_failed: bool) {
+        let counts = &mut self.0.lock().counts;
+        counts.probes += 1;
+        counts.failed_probes += u64::from(has_failed);
+    }
+
+    pub(crate) fn note_navigation(&self, browser: ClientId, is_new: bool) {
+        let pages = &mut self.0.lock().new_pages;
+        if is_new {
+            pages.insert(browser);
+        } else {
+            pages.remove(&browser);
+        }
+    }
+
+    pub(crate) fn has_new_page(&self, browser: ClientId) -> bool {
+        self.0.lock().new_pages.contains(&browser)
+    }
+
+    /// Records that the new version has failed a request of an old page. Returns whether such errors count by now.
+    pub(crate) fn note_failed_old_page(&self, browser: ClientId) -> bool {
+        let browsers = &mut self.0.lock().failed_old_pages;
+        browsers.insert(browser);
+        browsers.len() >= MIN_OLD_PAGES
+    }
+
     pub(crate) fn count_old_script(&self) {
         self.0.lock().counts.old_scripts += 1;
     }
 
-    /// Asks for the next request on this route as a control, in place of a failed one that cannot be repeated.
+    /// Asks for the next request on this route as a control.
     pub(crate) fn request_control(&self, route: Route) {
         let mut state = self.0.lock();
         if state.counts.errors >= ERRORS_BEFORE_DIVERTING {

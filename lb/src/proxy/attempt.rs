@@ -58,7 +58,7 @@ impl<'a> Attempts<'a> {
         }
     }
 
-    /// Returns a copy of a request that is safe to send again after its response.
+    /// Returns a copy of a request that can be for an asset.
     pub(super) fn repetition(&self) -> Option<Self> {
         let is_read_only = !self.has_body && matches!(self.head.method, Method::GET | Method::HEAD);
         is_read_only.then(|| Self::new(self.responder, self.head, None, self.kind))

@@ -77,6 +77,7 @@ fn reply(head: Box<ResponseHead>, source: Source, record: Record) -> Reply {
 /// Relays a target's response.
 pub(super) fn relay(answered: TargetAnswer, mut record: Record) -> Reply {
     let TargetAnswer { head, body, ticket } = answered;
+    record.is_maintenance = is_maintenance(&head);
     record.answered(head.status, Some(&ticket));
     let mut stream = Stream { body, ticket };
     let source = if stream.body.is_complete() {
@@ -93,6 +94,16 @@ pub(super) fn relay(answered: TargetAnswer, mut record: Record) -> Reply {
         Source::Target(stream)
     };
     reply(head, source, record)
+}
+
+/// A maintenance page is what the application means to answer, so it does not count against a deployment.
+pub(super) fn is_maintenance(head: &ResponseHead) -> bool {
+    let mut found = false;
+    if head.status == StatusCode::SERVICE_UNAVAILABLE {
+        head.headers
+            .each(|name, _| found |= name.eq_ignore_ascii_case(b"retry-after"));
+    }
+    found
 }
 
 pub(super) fn has_content_type(head: &ResponseHead, media_type: &str) -> bool {

@@ -13,12 +13,15 @@ use crate::target::{Target, Ticket};
 use crate::traffic::{CountedAnswer, ResponseOrigin};
 
 /// Accounting for one request, finalized on drop.
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(super) struct Record {
     responder: Responder,
     pub(super) entry: Option<Box<Entry>>,
     /// A HEAD request, whose response has no body regardless of its headers.
     pub(super) is_head: bool,
     pub(super) is_get: bool,
+    /// The response is a maintenance page.
+    pub(super) is_maintenance: bool,
     is_http2: bool,
     is_one_too_many: bool,
     begun: Instant,
@@ -47,6 +50,7 @@ impl Record {
             entry,
             is_head: head.method == Method::HEAD,
             is_get: head.method == Method::GET,
+            is_maintenance: false,
             is_http2: head.version == Version::HTTP_2,
             begun,
             picked_at: None,
@@ -94,7 +98,9 @@ impl Record {
             let answer = self
                 .picked_at
                 .map_or(answer, |at| CountedAnswer::new(by, status, now - at));
-            ticket.target().has_answered(worker, answer);
+            ticket
+                .target()
+                .has_answered(worker, answer, self.is_maintenance);
         }
         if let Some(entry) = &mut self.entry {
             entry.status(status, by);
@@ -104,7 +110,7 @@ impl Record {
     /// Records a target's response that the client does not get, because another target had a better one.
     pub(super) fn discard(&self, status: StatusCode, ticket: Ticket) {
         let answer = CountedAnswer::new(ResponseOrigin::Target, status, self.begun.elapsed());
-        ticket.target().has_answered(ticket.worker(), answer);
+        ticket.target().has_answered(ticket.worker(), answer, false);
         ticket.declined();
     }
 

@@ -1,23 +1,24 @@
 //! Keeps each client on one version during a rollout, without changing any response. See docs/design/0044.
 //!
-//! A request goes to the other version only as a second attempt: for an asset that its own version lacks, or after a server error of the
-//! new version. The old version's answers to those requests show whether the new one is at fault.
+//! A request that a task has answered is never sent again, unless it is for an asset that the task's version lacks. After errors of the
+//! new version, the route's next request goes to the old one. Its answer shows whether the new version is at fault.
 
 mod request;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
 use http::StatusCode;
 
 use super::TargetAnswer;
 use super::attempt::Attempts;
-use super::body::has_content_type;
+use super::body::{has_content_type, is_maintenance};
 use super::record::Record;
 use super::refusal::Refusal;
 use super::tried::RetryState;
 use crate::balance::{self, Standing, Targets};
-use crate::counts::trial::Route;
+use crate::counts::trial::{ClientId, Route, Trial};
 use crate::routing::RequestAttributes;
 use crate::table::{Rollout, Shares, TargetGroup};
 use crate::target::Ticket;
@@ -36,13 +37,53 @@ fn other_group<'a>(shares: Shares<'a>, rollout: &Rollout) -> Option<(&'a Arc<Tar
         .find(|(group, _)| group.arn == rollout.settings.other_group_arn)
 }
 
-/// Returns whether the client should get the new version, or `None` if either will do.
-fn wants_new(rollout: &Rollout, request: &RequestAttributes<'_>) -> Option<bool> {
-    let is_steered = rollout.settings.steers_all_clients || request::is_from_browser(request);
-    is_steered.then(|| request::position(request) < rollout.settings.new_permille.into())
+/// What a request means for the page that a browser shows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Page {
+    /// The client is no browser, or gets its pages from another service.
+    Unknown,
+    Navigation(ClientId),
+    Old(ClientId),
+    New,
 }
 
-/// Remembers a browser's request for a script, with or without a rollout.
+impl Page {
+    fn from_request(group: &TargetGroup, request: &RequestAttributes<'_>) -> Self {
+        let Some(counts) = group
+            .counts
+            .as_ref()
+            .filter(|_| request::is_from_browser(request))
+        else {
+            return Self::Unknown;
+        };
+
+        let browser = request::client(request);
+        if request::is_navigation(request) {
+            Self::Navigation(browser)
+        } else if counts.trial.has_new_page(browser) {
+            Self::New
+        } else if counts.serves_pages.load(Relaxed) {
+            Self::Old(browser)
+        } else {
+            Self::Unknown
+        }
+    }
+
+    /// Returns whether the client should get the new version, or `None` if either will do.
+    fn wants_new(self, rollout: &Rollout, request: &RequestAttributes<'_>) -> Option<bool> {
+        let settings = &rollout.settings;
+        match self {
+            Self::Old(_) => Some(false),
+            Self::New => Some(settings.new_permille > 0),
+            Self::Unknown | Self::Navigation(_) => {
+                let is_steered = settings.steers_all_clients || request::is_from_browser(request);
+                is_steered.then(|| request::position(request) < settings.new_permille.into())
+            }
+        }
+    }
+}
+
+/// Remembers that browsers load pages and scripts from a group, with or without a rollout.
 #[inline]
 pub(super) fn note_open_page(
     group: &TargetGroup,
@@ -50,10 +91,14 @@ pub(super) fn note_open_page(
     worker: usize,
     now: Instant,
 ) {
-    if request::is_page_script(request)
-        && let Some(counts) = &group.counts
-    {
+    let Some(counts) = &group.counts else { return };
+    if request::is_page_script(request) {
         counts.note_open_page(worker, now);
+    } else if !counts.serves_pages.load(Relaxed)
+        && request::is_from_browser(request)
+        && request::is_navigation(request)
+    {
+        counts.serves_pages.store(true, Relaxed);
     }
 }
 
@@ -65,7 +110,8 @@ pub(super) fn steer_group<'a>(
     rollout: &Rollout,
     request: &RequestAttributes<'_>,
 ) -> &'a Arc<TargetGroup> {
-    match (other_group(shares, rollout), wants_new(rollout, request)) {
+    let wants_new = Page::from_request(drawn, request).wants_new(rollout, request);
+    match (other_group(shares, rollout), wants_new) {
         (Some((other, 1..)), Some(is_new)) if !rollout.is_new.contains(&is_new) => other,
         _ => drawn,
     }
@@ -104,6 +150,7 @@ impl Targets for Version<'_> {
 }
 
 /// One attempt of a request during a rollout.
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(super) struct Visit {
     group: Arc<TargetGroup>,
     /// The group that has the other version, which may be the same one.
@@ -113,7 +160,9 @@ pub(super) struct Visit {
     is_control: bool,
     is_health_path: bool,
     is_asset: bool,
+    is_code: bool,
     is_page_script: bool,
+    page: Page,
     route: Route,
 }
 
@@ -146,7 +195,10 @@ impl Visit {
                 .counts
                 .as_ref()
                 .is_some_and(|counts| counts.trial.take_control(route));
-        let wants_new = wants_new(rollout, request).filter(|_| sticky.is_none());
+        let page = Page::from_request(group, request);
+        let wants_new = page
+            .wants_new(rollout, request)
+            .filter(|_| sticky.is_none());
 
         let load = |index: usize| group.targets[index].finite_requests();
         let is_split = (1..1000).contains(&rollout.settings.new_permille);
@@ -172,14 +224,16 @@ impl Visit {
             is_control: !is_new
                 && (is_diverted || (wants_new == Some(true) && pick(true).is_none())),
             is_health_path: rollout.health_path.as_deref() == Some(request.path),
-            is_asset: request::is_asset(request.path),
+            is_asset: request::is_asset(request),
+            is_code: request::is_code(request),
+            page,
             is_page_script: request::is_page_script(request),
             route,
         };
         Some((index, Box::new(visit)))
     }
 
-    /// Counts the attempt, and replaces its response if the other version has a better one.
+    /// Counts the attempt, and gets an asset that is missing from the other version.
     pub(super) async fn finish(
         &self,
         first: Attempt,
@@ -192,56 +246,60 @@ impl Visit {
         };
         let (settings, trial) = (&rollout.settings, &counts.trial);
 
-        // Until a new task is ready, it gets requests only for lack of another.
-        let is_judged = settings.checks_errors && settings.new_permille > 0;
         let has_failed = match &first {
-            Ok(Some(answer)) => answer.head.status.is_server_error(),
+            Ok(Some(answer)) => {
+                answer.head.status.is_server_error() && !is_maintenance(&answer.head)
+            }
             Ok(None) | Err(Refusal::Target(_)) => true,
             Err(_) => return first,
         };
-        if is_judged && self.is_new {
-            trial.count_new(self.route, has_failed, self.is_health_path);
-        } else if is_judged && self.is_control {
-            trial.count_control(
-                has_failed || matches!(&first, Ok(Some(answer)) if self.is_missing(answer)),
-            );
+        let is_missing = matches!(&first, Ok(Some(answer)) if self.is_missing(answer));
+        // Until a new task is ready, it gets requests only for lack of another.
+        if settings.checks_errors && settings.new_permille > 0 {
+            self.count(trial, has_failed, is_missing);
+        }
+        if let Page::Navigation(browser) = self.page {
+            trial.note_navigation(browser, self.is_new);
         }
         if self.is_page_script && !self.is_new {
             trial.count_old_script();
         }
 
-        let needs_control = is_judged && self.is_new && has_failed;
-        let (first, repetition) = match (first, repetition) {
-            (Ok(Some(first)), Some(repetition)) => (first, repetition),
-            (first, _) => {
-                if needs_control {
-                    trial.request_control(self.route);
-                }
-                return first;
-            }
-        };
         // A version without traffic has not been released.
-        let needs_asset =
-            self.is_asset && self.is_missing(&first) && (self.is_new || settings.new_permille > 0);
-        let Some(ticket) = (needs_control || needs_asset)
-            .then(|| self.other_ticket(first.ticket.worker()))
-            .flatten()
-        else {
+        let needs_asset = self.is_asset && is_missing && (self.is_new || settings.new_permille > 0);
+        let (first, repetition) = match (first, repetition) {
+            (Ok(Some(first)), Some(repetition)) if needs_asset => (first, repetition),
+            (first, _) => return first,
+        };
+        let Some(ticket) = self.other_ticket(first.ticket.worker()) else {
+            return Ok(Some(first));
+        };
+        let Some(second) = self.repeat(repetition, ticket).await else {
             return Ok(Some(first));
         };
 
-        let second = self.repeat(repetition, ticket).await;
-        if needs_control {
-            trial.count_control(second.is_none());
-        } else if self.is_page_script && self.is_new && second.is_some() {
+        if self.is_page_script && self.is_new {
             trial.count_old_script();
         }
-        let Some(second) = second else {
-            return Ok(Some(first));
-        };
         record.discard(first.head.status, first.ticket);
         record.enter(second.ticket.target());
         Ok(Some(second))
+    }
+
+    fn count(&self, trial: &Trial, has_failed: bool, is_missing: bool) {
+        if self.is_control {
+            // A route that the old version lacks cannot have worked before.
+            trial.count_control(has_failed || is_missing);
+        }
+        let is_excused = || matches!(self.page, Page::Old(browser) if has_failed && !trial.note_failed_old_page(browser));
+        if !self.is_new || is_excused() {
+            return;
+        }
+
+        trial.count_new(self.route, has_failed, self.is_health_path);
+        if has_failed {
+            trial.request_control(self.route);
+        }
     }
 
     /// Returns the other version's response, unless it is no better.
@@ -250,14 +308,18 @@ impl Visit {
             .send(ticket, Instant::now(), &mut RetryState::default())
             .await
             .ok()??;
-        (!answer.head.status.is_server_error() && !self.is_missing(&answer)).then_some(answer)
+        if answer.head.status.is_server_error() || self.is_missing(&answer) {
+            answer.ticket.declined();
+            return None;
+        }
+        Some(answer)
     }
 
-    /// The server of a single-page application answers every unknown path with its page.
+    /// The server of a single-page application answers every unknown path with its page, in place of a 404.
     fn is_missing(&self, answer: &TargetAnswer) -> bool {
         let head = &answer.head;
         head.status == StatusCode::NOT_FOUND
-            || (self.is_asset
+            || (self.is_code
                 && head.status == StatusCode::OK
                 && has_content_type(head, "text/html"))
     }

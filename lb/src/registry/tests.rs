@@ -16,6 +16,7 @@ fn draft(targets: &[(&str, u16, Option<i64>)]) -> Draft {
     let targets = targets
         .iter()
         .map(|(id, port, draining_until)| TargetDraft {
+            health_check: None,
             udp_port: None,
             health_check_port: None,
             id: (*id).to_owned(),
@@ -30,6 +31,7 @@ fn draft(targets: &[(&str, u16, Option<i64>)]) -> Draft {
         revision: 1,
         listeners: BTreeMap::new(),
         groups: vec![GroupDraft {
+            is_watched: false,
             arn: "web".to_owned(),
             health_check: None,
             deployment: "d1".to_owned(),

@@ -322,6 +322,7 @@ impl TargetGroup {
         let health_check = self.health_check.into_proto(path, &self.name)?;
         let targets = self.targets.into_iter().map(|address| lb::Target {
             udp_port: 0,
+            health_check: None,
             health_check_port: 0,
             target_id: address.to_string(),
             address: address.ip().to_string(),
@@ -333,6 +334,7 @@ impl TargetGroup {
             deployment: String::new(),
         });
         Ok(lb::TargetGroup {
+            is_watched: false,
             target_group_arn: self.name,
             health_check,
             deployment: String::new(),

@@ -33,6 +33,7 @@ pub(crate) struct GroupDraft {
     pub(crate) transport: Transport,
     pub(crate) proxy_protocol: Option<ProxyProtocol>,
     pub(crate) rollout: Option<Box<Rollout>>,
+    pub(crate) is_watched: bool,
 }
 
 /// How a group divides its clients between two versions of its service.
@@ -76,6 +77,8 @@ pub(crate) struct TargetDraft {
     pub(crate) zone: String,
     /// The deployment of its task; empty when that is not known.
     pub(crate) deployment: String,
+    /// Replaces the group's check.
+    pub(crate) health_check: Option<HealthCheck>,
 }
 
 pub(super) fn read(group: &lb::TargetGroup) -> Result<GroupDraft, TableError> {
@@ -96,7 +99,11 @@ pub(super) fn read(group: &lb::TargetGroup) -> Result<GroupDraft, TableError> {
             address: target.address.clone(),
             port: target.port,
         })?;
+        let own_check = target.health_check.as_ref();
         targets.push(TargetDraft {
+            health_check: own_check
+                .map(|check| read_check(group, check))
+                .transpose()?,
             id: target.target_id.clone(),
             address: address.into(),
             health_check_port: port(target.health_check_port),
@@ -123,6 +130,7 @@ pub(super) fn read(group: &lb::TargetGroup) -> Result<GroupDraft, TableError> {
         arn: arn.clone(),
         health_check,
         rollout: rollout.map(Box::new),
+        is_watched: group.is_watched,
         deployment: group.deployment.clone(),
         targets,
         algorithm: read_algorithm(group)?,

@@ -1,9 +1,9 @@
-//! Reports the volumes that an image declares, so that `ctl up` can keep them across deployments.
+//! Reports an image's digest and the volumes that it declares, so that `ctl up` can deploy a moved tag and keep the volumes.
 
 use std::time::Duration;
 
-use roadstead_client::proto::stream::End;
 use roadstead_client::proto::stream::to_client::Message;
+use roadstead_client::proto::stream::{End, Opened, TagStatus};
 use roadstead_client::with_causes;
 use tokio::time::timeout;
 
@@ -11,6 +11,8 @@ use crate::runtime::Runtime;
 use crate::runtime::stream::{Outgoing, failed};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// A host without a route to its registries must not delay every release for long.
+const TAG_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_VOLUMES: usize = 100;
 
 pub(super) async fn inspect(runtime: &impl Runtime, image: &str, client: Outgoing) -> End {
@@ -20,8 +22,29 @@ pub(super) async fn inspect(runtime: &impl Runtime, image: &str, client: Outgoin
         Ok(Err(error)) => return failed(with_causes(&*error)),
         Err(_) => return failed(format!("its registry did not respond within {TIMEOUT:?}")),
     };
+    let unknown = |error| TagStatus {
+        error,
+        ..TagStatus::default()
+    };
+    let mut tag = None;
+    if !image.contains('@') {
+        tag = Some(
+            match timeout(TAG_TIMEOUT, Box::pin(runtime.resolve_tag(image))).await {
+                Ok(status) => status.unwrap_or_else(|error| unknown(with_causes(&*error))),
+                Err(_) => unknown(format!(
+                    "its registry did not respond within {TAG_TIMEOUT:?}"
+                )),
+            },
+        );
+    }
+
     // A client that has disconnected needs no response.
-    let _ = client.opened(false).await;
+    let _ = client
+        .send(Message::Opened(Opened {
+            directory: false,
+            tag,
+        }))
+        .await;
     for path in paths {
         let _ = client.send(Message::Data(path.into())).await;
     }

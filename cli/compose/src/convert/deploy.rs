@@ -2,7 +2,7 @@
 
 use roadstead_client::proto::ecs::{DeploymentCircuitBreaker, ExitPolicy};
 use roadstead_core::state::volume::policy::is_per_replica;
-use roadstead_project::defaults::DAEMON;
+use roadstead_project::defaults::{DAEMON, DAEMON_HEALTHY_PERCENT};
 use roadstead_project::storage::written_host_paths;
 
 use super::fields::Fields;
@@ -157,9 +157,7 @@ fn update_config(mut fields: Fields<'_>, workload: &mut Workload) {
     if !workload.is_daemon() {
         workload.parallelism = fields.count("parallelism");
     }
-    if !workload.is_daemon()
-        && let Some(seconds) = fields.seconds("monitor")
-    {
+    if let Some(seconds) = fields.seconds("monitor") {
         if seconds > START_SECONDS {
             fields.remark("monitor", "a new task is monitored for at most 5 minutes");
         }
@@ -247,7 +245,8 @@ pub(super) fn choose_rollout(reporter: &Fields<'_>, workload: &mut Workload) {
         reporter.leave_out("volumes", "replicas on different hosts do not share a writable bind mount; use a named volume, or add `:ro`");
     }
     let percentages = match workload.starts_first {
-        Some(true) if !workload.is_daemon() => Some((100, 200)),
+        _ if workload.is_daemon() => Some((DAEMON_HEALTHY_PERCENT, 100)),
+        Some(true) => Some((100, 200)),
         Some(false) => Some((0, 100)),
         _ if is_tied_to_host || has_gpu || has_host_port => Some((0, 100)),
         _ if written_volumes.is_empty() => None,

@@ -44,7 +44,7 @@ use std::io::IsTerminal as _;
 
 use crate::command::data::secret;
 use crate::command::lookup::name;
-use crate::rollout::Follow;
+use crate::rollout::{Follow, Overrule};
 use follow::{Followed, Follower};
 pub(crate) use submit::ask;
 use view::View;
@@ -72,6 +72,8 @@ struct Flags {
     has_seen_concerns: bool,
     #[command(flatten)]
     follow: Follow,
+    #[command(flatten)]
+    overrule: Overrule,
 }
 
 #[derive(Debug, clap::Args)]
@@ -140,13 +142,8 @@ impl Flags {
     fn request(&self, connection: &Connection) -> Result<ReleaseRequest, Error> {
         Ok(ReleaseRequest {
             cluster: connection.cluster.clone(),
-            progress_timeout_ms: Some(
-                self.follow
-                    .progress_timeout()?
-                    .as_millis()
-                    .try_into()
-                    .unwrap_or(i64::MAX),
-            ),
+            progress_timeout_ms: self.follow.progress_timeout_ms()?,
+            ignore_errors: self.overrule.to_field(),
             skip_waits: Some(self.follow.watch()?.is_none()),
             force: Some(self.force),
             ..Default::default()

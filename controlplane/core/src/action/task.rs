@@ -49,7 +49,7 @@ fn cached_images(old: &Task, new: &Task) -> impl Iterator<Item = String> {
         let error = container
             .reason
             .as_ref()?
-            .strip_prefix("CachedImageWarning: ")?;
+            .strip_prefix(crate::wording::CACHED_IMAGE_WARNING)?;
         let is_known = old
             .containers
             .iter()

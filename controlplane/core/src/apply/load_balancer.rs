@@ -275,8 +275,10 @@ impl ClusterState {
             let is_reached = replacement.is_some_and(|listener| listener.forwards_to(group))
                 || self.listeners_to(group).any(stays);
             let mut services = self.services_of_group(group).filter(|_| !is_reached);
-            if let Some(service) = services.find(|service| service.status == ServiceStatus::Active)
-            {
+            if let Some(service) = services.find(|service| {
+                service.status == ServiceStatus::Active
+                    && service.spec.target_groups().any(|own| own == group)
+            }) {
                 return Err(Rejection::new(
                     Exception::ResourceInUse,
                     format!(

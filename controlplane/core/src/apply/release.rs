@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::id::{Family, TaskId};
+use crate::id::{Family, ServiceId, TaskId};
 use crate::state::release::change::{Progress, ReleaseChange};
-use crate::state::release::{Cause, Failure, Job, Kind, Release, ReleaseId, Status, Verb};
-use crate::state::service::RolloutState;
+use crate::state::release::{
+    Cause, Failure, Job, Kind, PlannedDeployment, Release, ReleaseId, Status, Verb,
+};
+use crate::state::service::{Deployment, RolloutState};
 use crate::{ClusterState, Event, Exception, Rejection, Timestamp};
 
 /// For each project.
@@ -160,7 +162,10 @@ impl ClusterState {
             return Err(Rejection::new(Exception::LimitExceeded, message));
         }
         let expired = expired(&earlier);
-        if let Some(unfinished) = self.unfinished_release(&id.cluster, &id.project) {
+        let running = newest
+            .filter(|newest| newest.status.is_active())
+            .map(|running| Release::clone(running));
+        if let Some(unfinished) = self.unfinished_release(&id.cluster, &id.project).cloned() {
             if unfinished.status.is_active() || unfinished.baseline.is_none() {
                 release.baseline.clone_from(&unfinished.baseline);
             }
@@ -179,8 +184,7 @@ impl ClusterState {
                 }
             }
         }
-        if let Some(running) = newest.filter(|newest| newest.status.is_active()) {
-            let mut running = Release::clone(running);
+        if let Some(mut running) = running {
             release.job = running.job.take().map(|job| Job { step: None, ..job });
             running.finish(Status::Superseded, at);
             self.releases.insert(running.id.clone(), Arc::new(running));
@@ -192,7 +196,7 @@ impl ClusterState {
         Ok(vec![Event::ReleaseChanged(id)])
     }
 
-    fn advance_release(&self, release: &mut Release, progress: Progress, at: Timestamp) {
+    fn advance_release(&mut self, release: &mut Release, progress: Progress, at: Timestamp) {
         match progress {
             Progress::Applied(count) => (0..count).for_each(|_| self.note_applied(release, None)),
             Progress::Skipped(count, failure) => {
@@ -239,17 +243,29 @@ impl ClusterState {
         }
     }
 
-    fn watch_deployment(&self, release: &mut Release, name: &str) {
-        let service = self.services.get(&release.id.service(name));
-        release
+    fn watch_deployment(&mut self, release: &mut Release, name: &str) {
+        let id = release.id.service(name);
+        let member = release.services.entry(name.to_owned()).or_default();
+        member.deployment = self.services.get(&id).map(|service| service.primary().id);
+
+        self.change_terms(&id, |deployment| {
+            deployment.terms.progress_timeout = Some(release.progress_timeout);
+            deployment.terms.ignores_errors = release.ignores_errors;
+        });
+    }
+
+    fn change_terms(&mut self, id: &ServiceId, change: impl FnOnce(&mut Deployment)) {
+        let service = self
             .services
-            .entry(name.to_owned())
-            .or_default()
-            .deployment = service.map(|service| service.primary().id);
+            .get_mut(id)
+            .filter(|service| service.deployment_in_progress().is_some());
+        if let Some(service) = service.filter(|_| self.settings.has_safe_defaults) {
+            change(&mut Arc::make_mut(service).deployments[0]);
+        }
     }
 
     /// Reads the next step's outcome from the state, which the step has changed in the same write.
-    fn note_applied(&self, release: &mut Release, task: Option<TaskId>) {
+    fn note_applied(&mut self, release: &mut Release, task: Option<TaskId>) {
         let index = release.next;
         let Some(step) = release.steps.get_mut(index).map(Arc::make_mut) else {
             return;
@@ -284,8 +300,34 @@ impl ClusterState {
             outcome.revision = Some(primary.task_definition.clone());
             outcome.deployment =
                 (primary.rollout_state != RolloutState::Completed).then_some(primary.id);
-            self.watch_deployment(release, service.id.service.as_str());
+
+            let id = service.id.clone();
+            if let Some(plan) = &step.deployment {
+                self.change_terms(&id, |deployment| follow_plan(deployment, plan));
+            }
+            self.watch_deployment(release, id.service.as_str());
         }
+    }
+}
+
+fn follow_plan(deployment: &mut Deployment, plan: &PlannedDeployment) {
+    // The digests for other architectures stay only if the tag has not moved.
+    let moved = Vec::from_iter(
+        plan.images
+            .iter()
+            .filter(|image| !deployment.images.contains(image)),
+    );
+    deployment.images.retain(|image| {
+        plan.images.contains(image) || moved.iter().all(|new| new.container != image.container)
+    });
+    deployment.images.extend(moved.into_iter().cloned());
+
+    deployment
+        .terms
+        .moved_routes
+        .extend(plan.moved_routes.iter().cloned());
+    if let Some(dependents) = &plan.dependents {
+        deployment.terms.dependents.clone_from(dependents);
     }
 }
 

@@ -14,6 +14,7 @@ mod pause;
 mod ports;
 mod prefetch;
 mod retry;
+mod routing;
 mod scaling;
 mod validate;
 mod versions;

@@ -44,6 +44,7 @@ pub struct Window {
     /// Newest first, each with the time of its first report.
     slots: VecDeque<(Timestamp, ResponseStats)>,
     newest: Timestamp,
+    total: Rate,
 }
 
 impl Window {
@@ -53,11 +54,30 @@ impl Window {
             return;
         }
         self.newest = now;
+        self.total = self.total + answers.rate();
         match self.slots.front_mut() {
             Some((began, slot)) if now.distance(*began) < SLOT => slot.add(answers),
             Some(_) | None => self.slots.push_front((now, answers.clone())),
         }
         self.slots.truncate(MAX_SLOTS);
+    }
+
+    #[must_use]
+    pub fn total(&self) -> Rate {
+        self.total
+    }
+
+    /// Returns the errors in the latest slots that have enough requests together.
+    #[must_use]
+    pub fn latest(&self) -> Rate {
+        let rates = self.slots.iter().map(|(_, slot)| slot.rate());
+        rates.fold(Rate::default(), |sum, rate| {
+            if sum.of < MIN_REQUESTS {
+                sum + rate
+            } else {
+                sum
+            }
+        })
     }
 }
 
@@ -94,10 +114,7 @@ pub fn compare(new: &Window, old: &Window, analysis: TrafficAnalysis) -> Option<
 
 fn has_more_errors(new: &ResponseStats, old: &ResponseStats, analysis: TrafficAnalysis) -> bool {
     let margin = f64::from(analysis.error_permille.unwrap_or(DEFAULT_ERROR_PERMILLE)) / 1000.0;
-    let [ours, theirs] = [new, old].map(|traffic| Rate {
-        count: traffic.errors,
-        of: traffic.requests,
-    });
+    let [ours, theirs] = [new, old].map(ResponseStats::rate);
     new.errors >= MIN_ERRORS && ours.share() - theirs.share() >= margin && ours.exceeds(theirs)
 }
 
@@ -110,6 +127,13 @@ fn is_slower(new: &ResponseStats, old: &ResponseStats, analysis: TrafficAnalysis
 }
 
 impl ResponseStats {
+    fn rate(&self) -> Rate {
+        Rate {
+            count: self.errors,
+            of: self.requests,
+        }
+    }
+
     fn add(&mut self, more: &Self) {
         self.requests += more.requests;
         self.errors += more.errors;
@@ -166,6 +190,16 @@ impl std::ops::Add for Rate {
 }
 
 impl Rate {
+    /// Returns the growth of a total.
+    #[must_use]
+    pub fn since(self, earlier: Self) -> Self {
+        let growth = |now: u64, before| now.saturating_sub(before).min(u32::MAX.into());
+        Self {
+            count: growth(self.count, earlier.count),
+            of: growth(self.of, earlier.of),
+        }
+    }
+
     pub(super) fn share(self) -> f64 {
         self.count as f64 / self.of.max(1) as f64
     }

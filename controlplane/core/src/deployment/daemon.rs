@@ -147,15 +147,15 @@ impl DaemonPass<'_, '_> {
         let Some(definition) = definition.filter(|_| !self.has_failed() && !pass.is_held()) else {
             return;
         };
-        if pass.awaits_images || self.sleeps_until(self.baked_at()) {
+        if pass.defers_stops || self.sleeps_until(self.baked_at()) {
             self.waits = true;
             return;
         }
         let needed = definition.reservation();
-        // An old task with pending health is assumed to be serving. A new task must be healthy first.
-        let serves = |member: &Member<'_>| {
-            member.healthy()
-                || (!member.newest && member.runs() && member.fitness == Fitness::Pending)
+        // An old task with pending health is assumed to be serving. A new task must be healthy and pass its trial first.
+        let serves = |member: &Member<'_>| match member.newest {
+            true => member.healthy() && !pass.on_trial,
+            false => member.healthy() || member.runs() && member.fitness == Fitness::Pending,
         };
         let serving = pass.members.iter().filter(|member| serves(member)).count();
         let mut spare = serving.saturating_sub(pass.floor);

@@ -78,8 +78,8 @@ pub(super) struct Pass<'a> {
     pub(super) on_trial: bool,
     /// Whether the primary deployment must wait after a failed start.
     pub(super) backs_off: bool,
-    /// Whether hosts are still prefetching images for the replacement tasks.
-    pub(super) awaits_images: bool,
+    /// Whether even the tasks that the floor can spare keep running, as while hosts prefetch the new images.
+    pub(super) defers_stops: bool,
     /// When this evaluation expires if the state does not change, or `None` if it never does.
     pub(super) until: Option<Timestamp>,
     /// The instances that a daemon should run on. Its tasks elsewhere are not members.
@@ -161,7 +161,7 @@ impl<'a> Pass<'a> {
                 || definition.content.writable_host_path().is_some()
         });
         Self {
-            awaits_images: awaits_images.is_some(),
+            defers_stops: awaits_images.is_some(),
             backs_off: backoff_end.is_some(),
             is_numbered,
             alone: writes && ceiling <= desired,
@@ -340,7 +340,7 @@ impl<'a> Pass<'a> {
         let wanted = self.desired > self.staying()
             && self.desired > 0
             && !self.is_held()
-            && !self.awaits_images
+            && !self.defers_stops
             && !self.on_trial;
         let quiet = self.leaving == 0 && self.members.iter().all(Member::healthy);
         let full = self.members.len() >= self.ceiling;

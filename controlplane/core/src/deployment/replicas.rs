@@ -178,7 +178,7 @@ fn stops<'p, 'a>(pass: &'p Pass<'a>) -> (Vec<(&'p Member<'a>, String)>, Option<S
             .is_some_and(|replica| replica as usize >= pass.desired)
             || pass.desired == 0
     };
-    let is_rolling = !pass.failed() && !pass.is_held() && !pass.awaits_images;
+    let is_rolling = !pass.failed() && !pass.is_held() && !pass.defers_stops;
     let mut stops = Vec::new();
     let mut outgoing = Vec::new();
     for member in &pass.members {

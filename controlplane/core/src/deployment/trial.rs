@@ -29,11 +29,13 @@ const MIN_REQUESTS: u64 = 5;
 /// Where the counts come from.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Source {
-    /// The controls are the failed requests themselves.
+    /// The controls are the next requests on the routes that have failed.
     #[default]
     LoadBalancers,
     /// The controls are all requests to old tasks, whose clients may differ from those of the new tasks.
     Agents,
+    /// The requests are those of the site's routes. The controls are from the times in which the new tasks were withheld.
+    Site,
 }
 
 /// The errors of the new version and of the controls.
@@ -113,6 +115,10 @@ impl Trial {
         })
     }
 
+    pub(super) fn last_error(&self) -> Option<Timestamp> {
+        self.errors.map(|(_, last)| last)
+    }
+
     /// Returns when the old tasks last answered, if pooled connections have kept nearly all requests from the new ones.
     pub(super) fn untried_since(&self) -> Option<Timestamp> {
         self.last_control
@@ -133,7 +139,13 @@ impl Trial {
             && new.share() >= 2.0 * control.share() + margin;
 
         let (is_suspect, is_proven, old) = if has_old_tasks {
-            let has_fresh_control = self.last_control > Some(first_error.after(2 * SLOT));
+            let has_fresh_control = match self.source {
+                // An outage can end while the new tasks are withheld, but it does not return with them.
+                Source::Site => (Some(first_error)..Some(last_error)).contains(&self.last_control),
+                Source::LoadBalancers | Source::Agents => {
+                    self.last_control > Some(first_error.after(2 * SLOT))
+                }
+            };
             (
                 is_worse && (old.of == 0 || new.evidence_above(old) >= SUSPICIOUS),
                 has_fresh_control && self.differs_from_control(),
@@ -185,7 +197,7 @@ impl Trial {
         new.evidence_above(control)
             .max(suspect.evidence_above(control))
             >= CONCLUSIVE
-            && (self.source == Source::LoadBalancers || has_most_errors)
+            && (self.source != Source::Agents || has_most_errors)
     }
 }
 

@@ -19,13 +19,22 @@ pub struct Split<'a> {
 }
 
 /// Logs from before format 14 must replay with the same routing versions. No agent in them has the capability.
-pub(crate) fn is_split(state: &ClusterState, service: &Service) -> bool {
+fn is_split(state: &ClusterState, service: &Service) -> bool {
     service.deployments.len() > 1
         && !service.spec.load_balancers.is_empty()
         && state
             .container_instances
             .values()
             .any(|host| host.attribute(DRAIN_CAPABILITY).is_some())
+}
+
+/// Returns whether the progress of a service's deployment changes its own target groups, or those of its site.
+pub(crate) fn affects_routes(state: &ClusterState, service: &Service) -> bool {
+    let has_site = || {
+        service.all_target_groups().first().is_some() || state.fronts_of(service).next().is_some()
+    };
+    is_split(state, service)
+        || state.settings.has_safe_defaults && service.deployments.len() > 1 && has_site()
 }
 
 /// Returns the split of every HTTP target group whose service is between two versions.
@@ -36,8 +45,8 @@ pub fn splits(state: &ClusterState) -> impl Iterator<Item = (&TargetGroupName, S
         .filter(|service| is_split(state, service));
     changing.flat_map(move |service| {
         service
-            .spec
-            .target_groups()
+            .all_target_groups()
+            .into_iter()
             .filter_map(move |group| Some((group, split(state, service, group)?)))
     })
 }
@@ -78,7 +87,9 @@ fn split<'a>(
 
 /// Each new task takes as many clients as it will have in the end.
 fn rolling_share(state: &ClusterState, service: &Service) -> u32 {
-    if service.primary().rollout_state == RolloutState::Failed {
+    if service.primary().rollout_state == RolloutState::Failed
+        || service.primary().withheld.is_some()
+    {
         return 0;
     }
     let (mut new, mut all) = (0, 0);

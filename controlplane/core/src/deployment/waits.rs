@@ -1,26 +1,36 @@
 //! The reasons for which a deployment with healthy tasks does not end yet. Each wait is bounded, and counts as progress.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
 use super::crashes;
-use super::trial::{MAX_WAIT, Outcome, Trial};
+use super::evidence::Evidence;
+use super::trial::{MAX_WAIT, Outcome};
 use crate::fitness::passes_checks;
+use crate::state::keys::ServiceKey;
 use crate::state::service::comparison::{Comparison, Verdict};
-use crate::state::service::{Deployment, Failure, RolloutState, Service};
+use crate::state::service::{Deployment, Failure, RolloutState, Service, Withheld};
 use crate::state::task::{LastStatus, Task};
-use crate::{ClusterState, Timestamp, stopping};
+use crate::{ClusterState, Timestamp, stopping, wording};
 
 /// How long the old tasks stay after a browser has last loaded a script from them, and at most.
 const OPEN_PAGE_WAIT: Duration = Duration::from_secs(30);
 const MAX_OPEN_PAGE_WAIT: Duration = Duration::from_mins(2);
 /// How long clients get to move their pooled connections to the new tasks.
 const FIRST_REQUEST_WAIT: Duration = Duration::from_secs(5);
+/// How long agents count the responses on plain ports before a service that stops first loses its old task.
+const BASELINE_WAIT: Duration = Duration::from_secs(3);
+const PROGRESS_TIMEOUT: Duration = Duration::from_mins(10);
+/// CloudFormation's limit for a resource.
+const MAX_PROGRESS_TIMEOUT: Duration = Duration::from_hours(3);
 /// Reaches past a rollback to the deployment that it undid.
 const EARLIER_DEPLOYMENTS: usize = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Wait {
+    Dependencies,
+    Baseline,
     Errors,
     Crashes,
     OpenPages,
@@ -32,6 +42,8 @@ pub enum Wait {
 impl fmt::Display for Wait {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
+            Self::Dependencies => "the other changed services to become ready",
+            Self::Baseline => "a sample of the old version's responses",
             Self::Errors => "more requests, because this version has failed some",
             Self::Crashes => "the new tasks to outlive those that crashed",
             Self::OpenPages => "open pages to load their scripts from the old tasks",
@@ -45,14 +57,14 @@ impl fmt::Display for Wait {
 pub fn current(
     state: &ClusterState,
     service: &Service,
-    trial: Option<&Trial>,
+    evidence: &Evidence,
     now: Timestamp,
 ) -> Option<Wait> {
     service.deployment_in_progress()?;
     let mut old = state
         .live_tasks_of(&service.id)
         .filter(|task| !service.is_primary(task));
-    hold(state, service, trial, now).or_else(|| {
+    hold(state, service, evidence, now).or_else(|| {
         old.any(|task| stopping::is_within_grace(state, service, task, now))
             .then_some(Wait::Stopping)
     })
@@ -62,21 +74,29 @@ pub fn current(
 pub(super) fn hold(
     state: &ClusterState,
     service: &Service,
-    trial: Option<&Trial>,
+    evidence: &Evidence,
     now: Timestamp,
 ) -> Option<Wait> {
     service
         .deployment_in_progress()
         .filter(|_| service.deployments.len() > 1)?;
+    match service.primary().withheld {
+        Some(Withheld::Dependencies) => return Some(Wait::Dependencies),
+        Some(Withheld::Control) => return Some(Wait::Errors),
+        None if needs_baseline(state, service, now) => return Some(Wait::Baseline),
+        None => {}
+    }
     if outlives_crashes(state, service, now) == Some(false) {
         return Some(Wait::Crashes);
     }
 
-    if outcome(state, service, trial, now) != Outcome::Passing {
+    if outcome(state, service, evidence, now) != Outcome::Passing
+        || old_image(state, service).is_some()
+    {
         return Some(Wait::Errors);
     }
 
-    let trial = trial?;
+    let trial = &evidence.trial;
     if !has_old_tasks(state, service) {
         return trial
             .untried_since()
@@ -98,28 +118,82 @@ pub(super) fn hold(
         .then_some(Wait::OpenPages)
 }
 
-pub(super) fn outcome(
+/// Returns for how long a deployment may make no progress. The default covers the start time that the service allows its tasks.
+pub(crate) fn progress_timeout(service: &Service) -> Duration {
+    let grace = Duration::from_secs(service.spec.health_check_grace_period_seconds.into());
+    let default = grace.clamp(PROGRESS_TIMEOUT, MAX_PROGRESS_TIMEOUT);
+    service.primary().terms.progress_timeout.unwrap_or(default)
+}
+
+/// Load balancers count all the time, but agents only during a deployment.
+fn needs_baseline(state: &ClusterState, service: &Service, now: Timestamp) -> bool {
+    let has_plain_ports =
+        |front: &Service| !front.spec.load_balancers.is_empty() && !state.serves_http(front);
+    service.is_restarting()
+        && service.fails_on_errors()
+        && service.min_ready().is_some()
+        && now.distance(service.primary().created_at) < BASELINE_WAIT
+        && state
+            .siblings(service)
+            .chain([service])
+            .any(has_plain_ports)
+}
+
+/// Returns the error of a pull after which a host has started its cached image, if the new tasks therefore run only the old images.
+pub(crate) fn old_image<'a>(state: &'a ClusterState, service: &Service) -> Option<&'a str> {
+    let deployment = service
+        .replacement()
+        .filter(|own| !own.terms.ignores_errors && service.spec.has_safe_defaults())?;
+    let source = service
+        .deployments
+        .iter()
+        .find(|older| Some(older.id) == deployment.source)?;
+    if !state.settings.has_safe_defaults
+        || deployment
+            .images
+            .iter()
+            .any(|image| !source.images.contains(image))
+    {
+        return None;
+    }
+
+    let tasks = state
+        .live_tasks_of(&service.id)
+        .filter(|task| service.is_primary(task));
+    let mut containers = tasks.flat_map(|task| &task.containers);
+    containers.find_map(|container| {
+        container
+            .reason
+            .as_ref()?
+            .strip_prefix(wording::CACHED_IMAGE_WARNING)
+    })
+}
+
+/// Judges the errors of the service and of its site.
+pub(crate) fn outcome(
     state: &ClusterState,
     service: &Service,
-    trial: Option<&Trial>,
+    evidence: &Evidence,
     now: Timestamp,
 ) -> Outcome {
     if !service.fails_on_errors() {
         return Outcome::Passing;
     }
     let has_old_tasks = has_old_tasks(state, service);
-    let outcome = trial.map_or(Outcome::Passing, |trial| {
-        trial.judge(has_old_tasks, service.spec.rollout.analysis, now)
-    });
-    if outcome != Outcome::Passing || trial.is_some_and(|trial| trial.has_worked) {
+    let [own, site] = [&evidence.trial, &evidence.site]
+        .map(|trial| trial.judge(has_old_tasks, service.spec.rollout.analysis, now));
+    let outcome = match (own, site) {
+        (Outcome::Failed(_), _) | (_, Outcome::Passing) => own,
+        (Outcome::Passing | Outcome::Undecided, Outcome::Failed(_) | Outcome::Undecided) => site,
+    };
+    let has_worked = evidence.trial.has_worked
+        || evidence.site.has_worked && service.spec.load_balancers.is_empty();
+    if outcome != Outcome::Passing || has_worked {
         return outcome;
     }
 
     // A retry must not succeed just because it happens at a quiet time.
-    let ready_since = healthy(state, service, true)
-        .filter_map(|task| task.healthy_since.or(task.running_since))
-        .min();
-    match earlier_errors(state, service, now).zip(ready_since) {
+    match earlier_errors(state, service, now).zip(ready_since(state, service)) {
         None => Outcome::Passing,
         Some((_, since)) if now.distance(since) < MAX_WAIT => Outcome::Undecided,
         Some((earlier, _)) => Outcome::Failed(Comparison {
@@ -152,7 +226,9 @@ fn earlier_errors(state: &ClusterState, service: &Service, now: Timestamp) -> Op
 
 /// After a crash loop, a fix or a retry counts only once a task has run for longer than the crashed ones. `None` if that does not apply.
 fn outlives_crashes(state: &ClusterState, service: &Service, now: Timestamp) -> Option<bool> {
-    service.min_ready()?;
+    service
+        .min_ready()
+        .filter(|_| !service.primary().terms.ignores_errors)?;
     let recent = service.all_deployments(now).take(1 + EARLIER_DEPLOYMENTS);
     let loops = recent
         .map(|(deployment, _)| crashes::of_deployment(state, service, deployment))
@@ -169,28 +245,47 @@ fn outlives_crashes(state: &ClusterState, service: &Service, now: Timestamp) -> 
         .then(|| now.distance(oldest) >= needed)
 }
 
-/// Returns the tasks whose responses their agents count, because no load balancer reads them.
+/// Returns the running tasks whose responses their agents count, because no load balancer reads them.
 #[must_use]
-pub fn observed_tasks<'a>(state: &'a ClusterState, service: &'a Service) -> Vec<&'a Task> {
-    if !service.fails_on_errors()
-        || service
-            .spec
-            .target_groups()
-            .any(|group| state.is_http_group(group))
+pub fn observed_tasks(state: &ClusterState) -> Vec<(&Service, &Task)> {
+    let mut services = BTreeMap::new();
+    for service in state
+        .services
+        .find(ServiceKey::Unsettled)
+        .filter(|service| service.fails_on_errors())
     {
-        return Vec::new();
+        services.extend(state.fronts_of(service).map(|front| (&front.id, front)));
+        if service.is_restarting() || ready_since(state, service).is_some() {
+            services.insert(&service.id, service);
+        }
     }
-    let mut tasks = Vec::from_iter(healthy(state, service, true));
-    if !tasks.is_empty() {
-        let all = state.live_tasks_of(&service.id).map(AsRef::as_ref);
-        tasks.extend(all.filter(|task: &&Task| {
-            !service.is_primary(task) && task.last_status >= LastStatus::Running
-        }));
-    }
-    tasks
+
+    let unread = services
+        .into_values()
+        .filter(|service| !state.serves_http(service));
+    Vec::from_iter(unread.flat_map(|service| {
+        let tasks =
+            state
+                .live_tasks_of(&service.id)
+                .filter(|task| match service.is_primary(task) {
+                    true => {
+                        passes_checks(state, service, task)
+                            && service.primary().withheld != Some(Withheld::Dependencies)
+                    }
+                    false => task.last_status >= LastStatus::Running,
+                });
+        tasks.map(move |task| (service, task.as_ref()))
+    }))
 }
 
-fn has_old_tasks(state: &ClusterState, service: &Service) -> bool {
+/// Returns since when the primary deployment has had a ready task.
+pub(super) fn ready_since(state: &ClusterState, service: &Service) -> Option<Timestamp> {
+    healthy(state, service, true)
+        .filter_map(|task| task.healthy_since.or(task.running_since))
+        .min()
+}
+
+pub(super) fn has_old_tasks(state: &ClusterState, service: &Service) -> bool {
     healthy(state, service, false).next().is_some()
 }
 

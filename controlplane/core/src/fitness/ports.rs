@@ -29,7 +29,7 @@ pub fn unchecked_service<'a>(state: &'a ClusterState, task: &Task) -> Option<&'a
         .iter();
     let has_check =
         containers.any(|container| container.essential && container.health_check.is_some());
-    (!has_check && service.spec.load_balancers.is_empty()).then_some(service)
+    (!has_check && service.balancers_of(task).is_empty()).then_some(service)
 }
 
 #[must_use]

@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use crate::fitness::passes_checks;
-use crate::state::service::{ALL_TRAFFIC, Service, ServiceRegistry};
+use crate::state::service::{ALL_TRAFFIC, Service, ServiceRegistry, Withheld};
 use crate::state::task::{HealthStatus, LastStatus, StopCode, Task};
 use crate::{ClusterState, Command, Timestamp, weights};
 
@@ -17,7 +17,7 @@ const MARGIN: Duration = Duration::from_millis(500);
 const MAX_WAIT: Duration = Duration::from_secs(10);
 
 /// Returns the tasks that a service's names resolve to: those that are running, pass their checks, and have a connected
-/// agent. In a side-by-side deployment, a revision without production traffic is excluded. With a primary check, only the
+/// agent. A revision without production traffic is excluded. With a primary check, only the
 /// primary is returned.
 pub fn named_tasks<'a>(
     state: &'a ClusterState,
@@ -28,6 +28,10 @@ pub fn named_tasks<'a>(
     }
     let side_by_side = service.primary().progress.keeps_old_tasks();
     let share = side_by_side.then(|| weights::shares(state, service).production);
+    let is_control = service
+        .deployment_in_progress()
+        .is_some_and(|deployment| deployment.withheld == Some(Withheld::Control));
+    let share = if is_control { Some(0) } else { share };
     let tasks = state
         .live_tasks_of(&service.id)
         .map(AsRef::as_ref)
@@ -172,7 +176,7 @@ pub fn next_margin_end(state: &ClusterState, now: Timestamp) -> Option<Timestamp
         .min()
 }
 
-/// Finishes draining tasks that were only waiting for DNS. `verdict` handles tasks in a target group.
+/// Finishes draining tasks that were only waiting for DNS. `target_reports` handles tasks in a target group.
 #[must_use]
 pub fn finish_drains(state: &ClusterState, in_force: Timestamp, now: Timestamp) -> Vec<Command> {
     state

@@ -34,6 +34,8 @@ pub enum ServiceKey {
     /// Only a total: the number of active services in a cluster.
     ActiveIn(ClusterName),
     Project(String),
+    Stack(String),
+    /// Of any of its deployments.
     TargetGroup(TargetGroupName),
     /// The revision of its specification or of a deployment, or a target for rollbacks.
     Revision(TaskDefinitionId),
@@ -71,7 +73,13 @@ impl Row for Service {
                 .map(ServiceKey::FailedAt),
         );
         keys.extend(project::owner(self).map(|name| ServiceKey::Project(name.to_owned())));
-        keys.extend(spec.target_groups().cloned().map(ServiceKey::TargetGroup));
+        keys.extend(self.stack().map(|name| ServiceKey::Stack(name.to_owned())));
+        keys.extend(
+            self.all_target_groups()
+                .into_iter()
+                .cloned()
+                .map(ServiceKey::TargetGroup),
+        );
 
         let deployed = self
             .deployments

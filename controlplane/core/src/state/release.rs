@@ -20,7 +20,9 @@ use crate::state::document::project::{Site, Writers};
 pub use change::{Progress, ReleaseChange};
 use configuration::{Configuration, Source, VariableChange};
 pub use project::{Declarations, ProjectId, Removal};
-pub use step::{DeclaredFields, Difference, FieldChanges, Kind, Outcome, Payload, Step, Verb};
+pub use step::{
+    DeclaredFields, Difference, FieldChanges, Kind, Outcome, Payload, PlannedDeployment, Step, Verb,
+};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ReleaseId {
@@ -75,6 +77,9 @@ pub struct Release {
     /// `None` if no service had completed a deployment, so that there is nothing to return to.
     pub baseline: Option<Baseline>,
     pub progress_timeout: Duration,
+    /// The user has overruled the verdict on its deployments.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ignores_errors: bool,
     pub steps: Vec<Arc<Step>>,
     /// The index of the next step to apply.
     pub next: usize,
@@ -201,6 +206,7 @@ impl Release {
             restores: None,
             baseline: None,
             progress_timeout: Duration::from_mins(10),
+            ignores_errors: false,
             steps: Vec::new(),
             next: 0,
             rollback_start: None,

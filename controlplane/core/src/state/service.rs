@@ -15,6 +15,7 @@ pub(crate) mod image;
 pub(crate) mod prefetch;
 mod progress;
 pub(crate) mod retry;
+mod revision;
 pub mod rollback;
 pub(crate) mod rollout;
 pub mod scaling;
@@ -46,10 +47,11 @@ pub use dormancy::Dormancy;
 pub use events::ServiceEvent;
 pub use failure::Failure;
 pub use history::PastDeployment;
-pub use image::ResolvedImage;
+pub use image::{ARCHITECTURE, ResolvedImage};
 pub use prefetch::{Prefetch, PrefetchChange};
 pub use progress::{Activity, HookStatus, Progress};
 pub use retry::Attempts;
+pub use revision::{GroupCheck, Routing, Terms, Withheld};
 pub use rollout::{
     ALL_TRAFFIC, DeploymentAlarms, DeploymentStrategy, EarlySuccess, Hook, RolloutConfiguration,
     Stage, TrafficAnalysis, TrafficStep,
@@ -62,6 +64,8 @@ pub use unset::OptionalSetting;
 
 /// 5000 tasks per service is ECS's quota.
 pub const MAX_TASKS: u32 = 5000;
+/// With safe defaults, a deployment replaces one task of a daemon at a time, or a tenth of them in a large cluster. ECS stops all at once.
+pub const DAEMON_HEALTHY_PERCENT: i32 = 90;
 
 /// Whether a service keeps tasks running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -173,17 +177,6 @@ impl ServiceSpec {
             .iter()
             .flat_map(ServiceLoadBalancer::target_groups)
     }
-
-    /// Returns the target groups in which one task of the service is a target.
-    pub fn target_groups_of<'a>(
-        &'a self,
-        task: &Task,
-    ) -> impl Iterator<Item = &'a TargetGroupName> + use<'a> {
-        let alternate = task.is_alternate();
-        self.load_balancers
-            .iter()
-            .map(move |balancer| balancer.group(alternate))
-    }
 }
 
 /// A partial service update. `None` leaves a field unchanged.
@@ -201,7 +194,7 @@ pub struct ServiceUpdate {
     /// Whether a rollback keeps the tasks that run its revision. Logs from before format 14 replace them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_tasks: bool,
-    /// The images that a rollback restores. Without them, the new deployment resolves its tags.
+    /// The images that a rollback restores, or that a restart keeps. The new deployment resolves the other tags.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub images: Vec<ResolvedImage>,
     #[serde(default)]
@@ -225,6 +218,8 @@ pub struct ServiceUpdate {
     /// These are removed before the other fields are applied.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unset: Vec<OptionalSetting>,
+    #[serde(default, skip_serializing_if = "Terms::is_default")]
+    pub terms: Terms,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request_id: Option<String>,
 }
@@ -308,9 +303,19 @@ pub struct Deployment {
     /// The architecture that its tasks are limited to, once an image has turned out not to support the other one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub architecture: Option<super::task_definition::CpuArchitecture>,
-    /// The request that started it, for logs.
+    /// The request that started it. The deployments of one release or stack operation share it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request_id: Option<String>,
+    /// Set when a newer deployment begins.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub routing: Option<Arc<Routing>>,
+    #[serde(default, skip_serializing_if = "Terms::is_default")]
+    pub terms: Terms,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub withheld: Option<Withheld>,
+    /// When `withheld` last changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub switched_at: Option<Timestamp>,
 }
 
 /// A service. A deleted one stays describable as INACTIVE.
@@ -423,7 +428,8 @@ impl Service {
     pub(crate) fn is_restarting(&self) -> bool {
         self.deployment_in_progress().is_some()
             && self.deployments.len() > 1
-            && self.spec.deployment_configuration.minimum_healthy_percent == 0
+            && (self.spec.deployment_configuration.minimum_healthy_percent == 0
+                || self.spec.settings.is_daemon() && self.spec.desired_count == 1)
     }
 
     /// Returns whether the deployment in progress fails if its tasks have clearly more errors than the old ones.
@@ -436,17 +442,29 @@ impl Service {
         let is_default = spec.has_safe_defaults() && breaker.is_some_and(|breaker| breaker.enable);
         // A canary's share of the traffic is compared as it is.
         let is_gradual = spec.rollout.shifts_traffic() && spec.rollout.rolls_back_on_regression();
-        let replaces = self
-            .deployment_in_progress()
-            .is_some_and(|deployment| deployment.source.is_some() && !deployment.rolls_back);
-        replaces && !is_gradual && spec.rollout.analysis.rollback.unwrap_or(is_default)
+        let is_judged = self
+            .replacement()
+            .is_some_and(|deployment| !deployment.terms.ignores_errors);
+        is_judged && !is_gradual && spec.rollout.analysis.rollback.unwrap_or(is_default)
+    }
+
+    /// Returns the deployment in progress, if there is an earlier one to which it can return.
+    pub(crate) fn replacement(&self) -> Option<&Deployment> {
+        self.deployment_in_progress()
+            .filter(|deployment| deployment.source.is_some() && !deployment.rolls_back)
     }
 
     /// Returns when a task of the deployment in progress completes its minimum ready time, if there is one.
     pub(crate) fn ready_at(&self, task: &Task) -> Option<Timestamp> {
         let since = task.healthy_since.or(task.running_since)?;
         let wait = self.min_ready().filter(|_| self.is_primary(task))?;
-        Some(since.after(wait))
+        // The time counts only while the task gets requests.
+        Some(
+            self.primary()
+                .switched_at
+                .map_or(since, |at| at.max(since))
+                .after(wait),
+        )
     }
 
     /// Returns the revision that serves now. A deployment's revision counts only once the deployment has completed.
@@ -504,6 +522,10 @@ impl Deployment {
             prefetch: None,
             architecture: None,
             request_id: None,
+            routing: None,
+            terms: Terms::default(),
+            withheld: None,
+            switched_at: None,
         }
     }
 }

@@ -5,7 +5,8 @@ use roadstead_core::state::release::Kind;
 use roadstead_proto::console::PutScheduleRequest;
 
 use super::merge::Resource;
-use super::{Change, prune, revision};
+use super::{Change, deployment, prune, revision};
+use crate::spec::Job;
 use crate::{Action, Current, Spec, live};
 
 pub(super) fn plan(project: &Spec, current: &Current) -> Vec<Change> {
@@ -39,13 +40,17 @@ pub(super) fn plan(project: &Spec, current: &Current) -> Vec<Change> {
         let family = job.run.task_definition();
         let has_run =
             project.record.completed_jobs.get(family) == Some(&revision::resolve(family, current));
+        let has_new_image = has_run && deployment::has_moved_image(project, family, current);
         changes.push(Change::of(
             Kind::Job,
             family,
-            if has_run {
+            if has_run && !has_new_image {
                 Action::Keep
             } else {
-                Action::RunJob(Box::new(job.clone()))
+                Action::RunJob(Box::new(Job {
+                    has_new_image,
+                    ..job.clone()
+                }))
             },
         ));
     }

@@ -10,13 +10,18 @@ use roadstead_proto::ecs::{
 };
 
 use super::merge::{Merge, Resource};
-use super::{Change, prune, revision};
+use super::{Change, deployment, prune, revision};
 use crate::defaults::{self, DAEMON};
 use crate::fields::{Fields as _, root};
 use crate::storage::written_data;
 use crate::{Action, Current, Spec, live, normal};
 
-pub(super) fn plan(project: &Spec, file: &CreateServiceRequest, current: &Current) -> Change {
+pub(super) fn plan(
+    project: &Spec,
+    file: &CreateServiceRequest,
+    current: &Current,
+    routes: &[Change],
+) -> Change {
     let name = file.service_name();
     let resource = Resource::new(project, current, Kind::Service, name);
     let mut declared = normal::service(file.clone());
@@ -83,9 +88,15 @@ pub(super) fn plan(project: &Spec, file: &CreateServiceRequest, current: &Curren
         .deployments
         .first()
         .is_some_and(|primary| primary.rollout_state() == "FAILED");
-    let is_forced = (has_failed || project.policy.always_deploys)
-        && merge.desired.task_definition == live.task_definition;
+    let moved_images = deployment::moved_images(project, file, current);
+    let has_new_check = routes
+        .iter()
+        .any(|change| deployment::changes_check(change, file));
+    let is_forced =
+        (has_failed || has_new_check || !moved_images.is_empty() || project.policy.always_deploys)
+            && merge.desired.task_definition == live.task_definition;
     request.force_new_deployment = is_forced.then_some(true);
+    request.keep_images = deployment::keeps_images(project, file).then_some(true);
 
     let action = Action::UpdateService(request.into());
     let mut change = merge.update(action.clone());
@@ -93,6 +104,7 @@ pub(super) fn plan(project: &Spec, file: &CreateServiceRequest, current: &Curren
         revision::returning_differences(file.task_definition(), live.task_definition(), current);
     if is_forced && !matches!(change.action, Action::Impossible(_)) {
         change.action = action;
+        change.undescribed.extend(moved_images);
         change.undescribed.push(Difference {
             path: "deployment".to_owned(),
             from: has_failed.then(|| "failed".to_owned()),
@@ -123,13 +135,16 @@ fn default_settings(project: &Spec, file: &CreateServiceRequest) -> CreateServic
         .definition_of(file)
         .into_iter()
         .flat_map(written_data);
-    let stops_first =
-        file.scheduling_strategy() == DAEMON || data.any(|data| !data.starts_with('/'));
+    let (minimum, maximum) = match file.scheduling_strategy() {
+        DAEMON => (defaults::DAEMON_HEALTHY_PERCENT, 100),
+        _ if data.any(|data| !data.starts_with('/')) => (0, 100),
+        _ => (100, 200),
+    };
 
     let mut request = creation(project, file);
     let rollout = request.deployment_configuration.get_or_insert_default();
-    rollout.minimum_healthy_percent = Some(if stops_first { 0 } else { 100 });
-    rollout.maximum_percent = Some(if stops_first { 100 } else { 200 });
+    rollout.minimum_healthy_percent = Some(minimum);
+    rollout.maximum_percent = Some(maximum);
     request
 }
 
@@ -230,6 +245,9 @@ fn update(merge: &Merge<CreateServiceRequest>, is_rollback: bool) -> UpdateServi
         deployment_controller: None,
         force_new_deployment: None,
         from_task_definition: None,
+        keep_images: None,
+        ignore_errors: None,
+        progress_timeout_ms: None,
     }
 }
 

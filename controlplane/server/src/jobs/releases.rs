@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_core::ClusterState;
-use roadstead_core::release::{self, Next, Stalls};
+use roadstead_core::release::{self, Next};
 use roadstead_core::state::keys::ReleaseKey;
 use roadstead_core::state::release::Release;
 use tokio::time::Instant;
@@ -30,7 +30,6 @@ pub struct Decision {
 /// The leader's memory of one active release.
 #[derive(Default)]
 struct Timers {
-    stalls: Stalls,
     /// The version of the release that has a step due, and since when.
     due: Option<(u32, Instant)>,
 }
@@ -39,7 +38,7 @@ pub(crate) fn job<'a>(
     term: &Arc<LeaderTerm>,
     act: impl Fn(Decision) -> Work<'a> + Send + 'a,
 ) -> Job<'a> {
-    let (term, began) = (Arc::clone(term), Instant::now());
+    let term = Arc::clone(term);
     let (mut seen, mut active) = (
         ClusterState::default().releases,
         BTreeMap::<_, Timers>::new(),
@@ -62,7 +61,7 @@ pub(crate) fn job<'a>(
         }
 
         let steps = active.iter_mut().filter_map(|((id, _), timers)| {
-            let decision = timers.decide(state, &seen[id], &term, began.elapsed())?;
+            let decision = timers.decide(state, &seen[id], &term)?;
             Some(Step {
                 subject: format!("{}/{}/{}", id.cluster, id.project, id.number),
                 request_id: decision.release.request_id.clone(),
@@ -85,22 +84,9 @@ impl Timers {
         state: &ClusterState,
         release: &Arc<Release>,
         term: &LeaderTerm,
-        term_age: Duration,
     ) -> Option<Decision> {
-        let services = release
-            .services
-            .keys()
-            .filter_map(|name| state.services.get(&release.id.service(name)));
-        for service in services.filter(|service| {
-            term.presence
-                .wait_of(state, service, clock::now())
-                .is_some()
-        }) {
-            self.stalls.excuse(service.primary().id, term_age);
-        }
-
-        let stalled = self.stalls.update(state, release, term_age);
-        let next = release::next(state, release, &stalled, clock::now());
+        let witness = |deployment: &_| term.presence.evidence(deployment);
+        let next = release::next(state, release, &witness, clock::now());
         let earlier = self
             .due
             .take()

@@ -116,24 +116,22 @@ fn forwards(state: &ClusterState) -> Vec<agent::Forward> {
 
 fn observed(state: &ClusterState) -> BTreeMap<&ContainerInstanceId, Vec<agent::ObservedTraffic>> {
     let mut by_host = BTreeMap::<_, Vec<_>>::new();
-    for service in state.services_with_tasks() {
-        for task in waits::observed_tasks(state, service)
-            .into_iter()
-            .filter(|task| task.assigned_address.is_some())
-        {
-            let deployment = service.primary().id;
-            by_host
-                .entry(&task.container_instance)
-                .or_default()
-                .push(agent::ObservedTraffic {
-                    task_id: task.id.to_string(),
-                    deployment: deployment.to_string(),
-                    is_control: task
-                        .service
-                        .as_ref()
-                        .is_some_and(|of| of.deployment != deployment),
-                });
-        }
+    for (service, task) in waits::observed_tasks(state)
+        .into_iter()
+        .filter(|(_, task)| task.assigned_address.is_some())
+    {
+        let deployment = service.primary().id;
+        by_host
+            .entry(&task.container_instance)
+            .or_default()
+            .push(agent::ObservedTraffic {
+                task_id: task.id.to_string(),
+                deployment: deployment.to_string(),
+                is_control: task
+                    .service
+                    .as_ref()
+                    .is_some_and(|of| of.deployment != deployment),
+            });
     }
     by_host
 }

@@ -37,16 +37,19 @@ impl Windows {
         }
     }
 
+    pub(super) fn get(&self, id: DeploymentId) -> Option<&Window> {
+        self.0.get(&id.to_string()).map(|(_, window)| window)
+    }
+
     pub(super) fn compare(
         &self,
         deployment: &Deployment,
         analysis: TrafficAnalysis,
     ) -> Option<Comparison> {
-        let window = |id: DeploymentId| self.0.get(&id.to_string()).map(|(_, window)| window);
         let nothing = Window::default();
         analysis::compare(
-            window(deployment.id)?,
-            window(deployment.source?).unwrap_or(&nothing),
+            self.get(deployment.id)?,
+            self.get(deployment.source?).unwrap_or(&nothing),
             analysis,
         )
     }

@@ -4,13 +4,14 @@
 //! Changes are found by diffing two snapshots that share unchanged data, so a report does not cause a scan of 50,000
 //! idle tasks.
 
-use roadstead_core::deployment::trial::Trial;
-use roadstead_core::deployment::{self, BalancerReports, PassInputs, Queue, Rest, Resting, Turns};
+use roadstead_core::deployment::evidence::Evidence;
+use roadstead_core::deployment::{self, PassInputs, Queue, Rest, Resting, Turns};
 use roadstead_core::host_scaling::{self, Policy};
 use roadstead_core::id::{DeploymentId, TaskId};
 use roadstead_core::scheduler::Scratch;
 use roadstead_core::state::service::comparison::Comparison;
 use roadstead_core::state::service::{Counts, Deployment, TrafficAnalysis};
+use roadstead_core::verdict::{self, BalancerReports};
 use roadstead_core::{ClusterState, Command, Timestamp};
 
 use super::TICK;
@@ -62,9 +63,12 @@ impl Passes {
 /// Checks every deployment against its alarms and the load balancers' reports.
 pub(super) fn monitor(state: &ClusterState, leader_term: &LeaderTerm) -> Vec<Command> {
     let now = clock::now();
-    let services = deployment::monitored(state, now).into_iter();
+    let services = verdict::monitored(state, now);
+    leader_term.presence.observe(state, &services, now);
+
     services
-        .flat_map(|service| deployment::monitor(state, service, now, &mut Edge::new(leader_term)))
+        .into_iter()
+        .flat_map(|service| verdict::monitor(state, service, now, &mut Edge::new(leader_term)))
         .collect()
 }
 
@@ -115,8 +119,8 @@ impl PassInputs for Edge<'_> {
         self.leader_term.presence.counts(deployment)
     }
 
-    fn trial(&self, deployment: &Deployment) -> Option<Trial> {
-        self.leader_term.presence.trial(deployment)
+    fn evidence(&self, deployment: &Deployment) -> Evidence {
+        self.leader_term.presence.evidence(deployment)
     }
 }
 

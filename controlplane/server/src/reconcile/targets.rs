@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use roadstead_core::id::NodeId;
 use roadstead_core::network::names;
-use roadstead_core::verdict::{self, Reports};
+use roadstead_core::target_reports::{self, Reports};
 use roadstead_core::{ClusterState, Command};
 
 use crate::clock;
@@ -22,7 +22,7 @@ pub(super) fn decide(state: &ClusterState, leader_term: &LeaderTerm) -> Vec<Comm
         names_in_force: leader_term.network.in_force(state),
     };
     let now = clock::now();
-    let mut commands = verdict::judge(state, &reports, now);
+    let mut commands = target_reports::judge(state, &reports, now);
     commands.extend(names::finish_drains(state, reports.names_in_force, now));
     commands
 }

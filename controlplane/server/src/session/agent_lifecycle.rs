@@ -76,7 +76,7 @@ pub(super) fn drain(state: &ClusterState, task: &Task) -> Option<agent::Drain> {
         return None;
     }
     let remaining = stopping::remaining_drain(state, task, clock::now())?;
-    let balancers = state.service_of(task)?.spec.load_balancers.iter();
+    let balancers = state.service_of(task)?.balancers_of(task).iter();
     let http = balancers.filter(|balancer| state.is_http_group(&balancer.target_group));
 
     Some(agent::Drain {

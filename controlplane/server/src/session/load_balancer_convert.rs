@@ -11,8 +11,8 @@ use roadstead_core::state::document::zone::Zone;
 use roadstead_core::state::load_balancer::{Listener, ListenerProtocol};
 use roadstead_core::state::target_group::{Stickiness, TargetHealthCheck};
 use roadstead_core::state::task::TargetHealth;
+use roadstead_core::target_reports::{NodeView, TargetView};
 use roadstead_core::targets::{self, GroupTargets};
-use roadstead_core::verdict::{NodeView, TargetView};
 use roadstead_core::weights::Weights;
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::console::DnsRecord;
@@ -218,7 +218,13 @@ fn target_group(arns: &Arns, found: GroupTargets) -> lb::TargetGroup {
         0
     };
     let targets = found.targets.into_iter().map(|target| lb::Target {
-        health_check_port,
+        health_check_port: target
+            .check
+            .as_ref()
+            .map_or(health_check_port, |own| own.port.map_or(0, u32::from)),
+        health_check: target
+            .check
+            .map(|own| health_check(&own.check, &found.group.spec.elsewhere.health_check_host)),
         target_id: target.task.to_string(),
         address: target.address,
         port: u32::from(target.port),
@@ -281,6 +287,7 @@ fn target_group(arns: &Arns, found: GroupTargets) -> lb::TargetGroup {
         prefers_own_zone: spec.prefers_own_zone,
         paused_until: found.paused_until.map_or(0, |until| until.0),
         rollout: None,
+        is_watched: found.is_watched,
     }
 }
 
@@ -398,6 +405,7 @@ mod tests {
             let found = GroupTargets {
                 holds_requests: false,
                 keeps_connections: false,
+                is_watched: false,
                 group: Arc::new(group),
                 deployment: None,
                 targets: Vec::new(),

@@ -69,6 +69,7 @@ fn step(run: &mut Run, elapsed: Duration, port_error: Option<&str>) -> bool {
         now,
         port_error: &|_| port_error.map(str::to_owned),
         is_routed: true,
+        witness: &|_| roadstead_core::deployment::evidence::Evidence::default(),
     };
     let Some(step) = run.due(world).pop() else {
         return false;

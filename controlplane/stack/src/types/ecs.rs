@@ -169,7 +169,6 @@ fn has_safe_defaults(change: &Change<'_>) -> bool {
         "DeploymentConfiguration.DeploymentCircuitBreaker",
     );
     (breaker.is_null() || is_true(at(breaker, "Enable")))
-        && change.text("SchedulingStrategy") != "DAEMON"
         && matches!(
             change.text("DeploymentController.Type").as_str(),
             "" | "ECS"
@@ -186,6 +185,13 @@ fn deployment_configuration(change: &Change<'_>) -> Progress<Value> {
     if has_safe_defaults(change) && at(&configuration, "DeploymentCircuitBreaker").is_null() {
         configuration["DeploymentCircuitBreaker"] =
             json!({"Enable": true, "Rollback": true, "RetryFirstDeployment": true});
+    }
+    if has_safe_defaults(change)
+        && change.text("SchedulingStrategy") == "DAEMON"
+        && at(&configuration, "MinimumHealthyPercent").is_null()
+    {
+        configuration["MinimumHealthyPercent"] =
+            roadstead_core::state::service::DAEMON_HEALTHY_PERCENT.into();
     }
     Ok(configuration)
 }

@@ -1,56 +1,92 @@
 //! Classifies requests during a rollout.
 
-use http::header::USER_AGENT;
+use http::header::{ACCEPT, AsHeaderName, ORIGIN, REFERER, USER_AGENT};
 
-use crate::counts::trial::Route;
+use crate::counts::trial::{ClientId, Route};
 use crate::routing::RequestAttributes;
 use crate::upstream::X_FORWARDED_FOR;
 
 const SCRIPTS: [&str; 2] = ["js", "mjs"];
-const OTHER_ASSETS: [&str; 14] = [
-    "avif", "css", "gif", "ico", "jpeg", "jpg", "map", "png", "svg", "ttf", "wasm", "webp", "woff",
-    "woff2",
+/// These name a page or a program, and not a file that a page loads.
+const PAGES: [&str; 9] = [
+    "asp", "aspx", "cgi", "do", "htm", "html", "jsp", "php", "pl",
 ];
+/// The values of `Sec-Fetch-Dest` that identify an asset whose path has no extension.
+const DESTINATIONS: [&str; 4] = ["font", "image", "script", "style"];
 
+fn header<'a>(request: &RequestAttributes<'a>, name: impl AsHeaderName) -> Option<&'a str> {
+    request.headers.get(name)?.to_str().ok()
+}
+
+fn extension<'a>(request: &RequestAttributes<'a>) -> Option<&'a str> {
+    let (_, name) = request.path.rsplit_once('/')?;
+    Some(name.rsplit_once('.')?.1)
+}
+
+/// Crawlers and uptime monitors call themselves `compatible`.
 pub(super) fn is_from_browser(request: &RequestAttributes<'_>) -> bool {
-    request
-        .headers
-        .get(USER_AGENT)
-        .is_some_and(|agent| agent.as_bytes().starts_with(b"Mozilla/"))
+    header(request, USER_AGENT)
+        .is_some_and(|agent| agent.starts_with("Mozilla/") && !agent.contains("(compatible"))
 }
 
 pub(super) fn is_page_script(request: &RequestAttributes<'_>) -> bool {
-    is_script(request.path) && is_from_browser(request)
+    extension(request).is_some_and(|extension| SCRIPTS.contains(&extension))
+        && is_from_browser(request)
 }
 
-fn is_script(path: &str) -> bool {
-    path.rsplit_once('.')
-        .is_some_and(|(_, extension)| SCRIPTS.contains(&extension))
+/// Returns whether an HTML page cannot be the file that the request asks for.
+pub(super) fn is_code(request: &RequestAttributes<'_>) -> bool {
+    extension(request).is_some_and(|extension| extension == "css" || SCRIPTS.contains(&extension))
 }
 
-/// Returns whether a path names a file that a page loads.
-pub(super) fn is_asset(path: &str) -> bool {
-    is_script(path)
-        || path
-            .rsplit_once('.')
-            .is_some_and(|(_, extension)| OTHER_ASSETS.contains(&extension))
+fn wants_page(request: &RequestAttributes<'_>) -> bool {
+    header(request, ACCEPT).is_some_and(|types| types.contains("text/html"))
+}
+
+/// Returns whether a request is for a file that a page loads.
+pub(super) fn is_asset(request: &RequestAttributes<'_>) -> bool {
+    let is_file = match extension(request) {
+        Some(extension) => !PAGES.contains(&extension),
+        None => header(request, "sec-fetch-dest").is_some_and(|kind| DESTINATIONS.contains(&kind)),
+    };
+    is_file && !wants_page(request)
+}
+
+/// Returns whether a browser's request loads a new page. A form's POST still belongs to the page that has sent it.
+pub(super) fn is_navigation(request: &RequestAttributes<'_>) -> bool {
+    // Browsers send this header only over HTTPS and to localhost.
+    let loads_page = match header(request, "sec-fetch-mode") {
+        Some(mode) => mode == "navigate",
+        None => {
+            let is_from_page =
+                request.headers.contains_key(REFERER) || request.headers.contains_key(ORIGIN);
+            wants_page(request) || !(is_from_page || is_asset(request))
+        }
+    };
+    loads_page && request.method == "GET"
 }
 
 /// Returns a client's place, from 0 to 999, in the order in which clients move to the new version. All load balancers agree on it.
 ///
 /// A forged `X-Forwarded-For` lets a client choose only between versions that both have traffic.
 pub(super) fn position(request: &RequestAttributes<'_>) -> u64 {
-    let header = |name| {
-        request
-            .headers
-            .get(name)
-            .and_then(|value| value.to_str().ok())
-    };
+    hash_of_client(request) % 1000
+}
+
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "any part of a hash will do"
+)]
+pub(super) fn client(request: &RequestAttributes<'_>) -> ClientId {
+    hash_of_client(request) as ClientId
+}
+
+fn hash_of_client(request: &RequestAttributes<'_>) -> u64 {
     let source = request.source.to_string();
-    let address = header(X_FORWARDED_FOR.clone())
+    let address = header(request, X_FORWARDED_FOR.clone())
         .and_then(|list| list.split(',').next())
         .unwrap_or(&source);
-    hash(&mut [address].into_iter().chain(header(USER_AGENT))) % 1000
+    hash(&mut [address].into_iter().chain(header(request, USER_AGENT)))
 }
 
 /// Requests that differ only in IDs have the same route.

@@ -99,7 +99,7 @@ impl Images {
     }
 }
 
-async fn resolve(
+pub(super) async fn resolve(
     cluster: &ClusterRegistry,
     name: &ImageName,
 ) -> Result<Option<String>, ImageError> {

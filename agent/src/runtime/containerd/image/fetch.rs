@@ -46,7 +46,7 @@ pub(super) struct Documents<'a> {
 /// An image's manifest for this platform.
 pub(super) struct ResolvedManifest {
     pub(super) manifest: Box<ImageManifest>,
-    bytes: Vec<u8>,
+    pub(super) bytes: Vec<u8>,
     index_bytes: Option<Vec<u8>>,
 }
 

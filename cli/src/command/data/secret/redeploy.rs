@@ -33,6 +33,7 @@ pub(super) async fn updates(
                 cluster: connection.cluster.clone(),
                 service: service.service_name,
                 force_new_deployment: Some(true),
+                keep_images: Some(true),
                 ..Default::default()
             });
         }

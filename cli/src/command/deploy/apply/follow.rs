@@ -164,13 +164,8 @@ impl Follower<'_> {
                         }
                     }
                 };
-                rollout::watch_until(
-                    connection,
-                    &to_rollout(step),
-                    watch.without_timeout(),
-                    Box::pin(has_failed),
-                )
-                .await
+                rollout::watch_until(connection, &to_rollout(step), watch, Box::pin(has_failed))
+                    .await
             }
             (Some(_), Some(service)) => rollout::without_deployment(connection.format, &service),
             _ => return Ok(()),

@@ -1,17 +1,21 @@
-//! Asks hosts which volumes a Compose project's images declare. Only the hosts have the registry settings and the imported images.
+//! Asks hosts for the digests of a Compose project's tags, and for the volumes that the images declare. Only the hosts have the registry
+//! settings and the imported images.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use futures_util::{StreamExt as _, stream};
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::terminal;
-use roadstead_client::proto::ecs::TaskDefinition;
-use roadstead_client::proto::stream::InspectImage;
+use roadstead_client::proto::console::TagDigest;
+use roadstead_client::proto::ecs::{ContainerInstance, TaskDefinition};
 use roadstead_client::proto::stream::purpose::Purpose;
 use roadstead_client::proto::stream::to_client::Message;
+use roadstead_client::proto::stream::{InspectImage, TagStatus};
 use roadstead_compose::convert::image_volumes::{self, DeclaredVolumes};
 use roadstead_compose::project::Project;
+use roadstead_core::state::service::ARCHITECTURE;
 
 use super::{colocation, deployed, record, view};
 use crate::views::arn::last_part;
@@ -19,8 +23,14 @@ use crate::views::arn::last_part;
 const MAX_HOSTS_PER_IMAGE: usize = 3;
 const CONCURRENT_IMAGES: usize = 16;
 
-/// Adds the volumes of the images that are pulled. If an image cannot be read, its container keeps the volumes that it has.
-pub(super) async fn keep_volumes(
+struct Inspection {
+    volumes: Vec<String>,
+    tag: Option<TagStatus>,
+    architecture: Option<String>,
+}
+
+/// Adds the digests and volumes of the images that are pulled. If an image cannot be read, its container keeps the volumes that it has.
+pub(super) async fn inspect_all(
     connection: &Connection,
     project: &mut Project,
 ) -> Result<(), Error> {
@@ -35,6 +45,12 @@ pub(super) async fn keep_volumes(
         .buffer_unordered(CONCURRENT_IMAGES)
         .collect()
         .await;
+    for (image, inspection) in &results {
+        if let Ok(inspection) = inspection {
+            project.tags.extend(tag_digest(image, inspection)?);
+        }
+    }
+
     let mut deployed = Vec::new();
     if results.values().any(Result::is_err) {
         deployed = Box::pin(deployed::definitions(connection, &project.record)).await?;
@@ -48,7 +64,7 @@ pub(super) async fn keep_volumes(
     for definition in &project.task_definitions {
         for container in &definition.container_definitions {
             let paths = match results.get(container.image()) {
-                Some(Ok(paths)) => paths.clone(),
+                Some(Ok(inspection)) => inspection.volumes.clone(),
                 Some(Err(_)) => {
                     deployed_paths(project, &deployed, definition.family(), container.name())
                 }
@@ -80,11 +96,40 @@ pub(super) async fn keep_volumes(
     Ok(())
 }
 
+fn tag_digest(image: &str, inspection: &Inspection) -> Result<Option<TagDigest>, Error> {
+    let Some(TagStatus {
+        digest,
+        error,
+        has_moved,
+    }) = &inspection.tag
+    else {
+        return Ok(None);
+    };
+    if *has_moved {
+        return Err(Error::NotReady(format!(
+            "nothing was changed, because the tag {image} has moved and its new image cannot be read: {error}\n\
+             hint: try again later, or name the image that you want by its digest"
+        )));
+    }
+    if digest.is_empty() {
+        let warning = format!(
+            "cannot check whether the tag {image} has moved, so its services keep their image: {error}"
+        );
+        eprintln!("warning: {}", terminal::line(&warning));
+    }
+
+    Ok(Some(TagDigest {
+        image: Some(image.to_owned()),
+        architecture: inspection.architecture.clone(),
+        digest: Some(digest.clone()).filter(|digest| !digest.is_empty()),
+    }))
+}
+
 /// Lists the hosts that run an image's service first, because they probably have the image.
 async fn hosts_by_image(
     connection: &Connection,
     project: &Project,
-) -> Result<BTreeMap<String, Vec<String>>, Error> {
+) -> Result<BTreeMap<String, Vec<Rc<ContainerInstance>>>, Error> {
     let hosts = colocation::hosts(connection, None).await;
     let hosts = record::or_warn(
         hosts,
@@ -92,9 +137,9 @@ async fn hosts_by_image(
     )?;
     let connected = Vec::from_iter(
         hosts
-            .iter()
-            .filter(|host| host.agent_connected())
-            .map(|host| last_part(host.container_instance_arn()).to_owned()),
+            .into_iter()
+            .filter(ContainerInstance::agent_connected)
+            .map(Rc::new),
     );
     let workloads = record::get(connection, project.record.project.name())
         .await?
@@ -105,13 +150,14 @@ async fn hosts_by_image(
             workloads
                 .iter()
                 .filter(|workload| workload.name == definition.family)
-                .flat_map(|workload| &workload.container_instances),
+                .flat_map(|workload| &workload.container_instances)
+                .map(String::as_str),
         );
         for container in &definition.container_definitions {
             by_image
                 .entry(container.image().to_owned())
                 .or_insert_with(|| connected.clone())
-                .sort_by_key(|host| !running.contains(host));
+                .sort_by_key(|host| !running.contains(last_part(host.container_instance_arn())));
         }
     }
     by_image.retain(|image, _| !project.builds.iter().any(|build| build.image == *image));
@@ -121,8 +167,8 @@ async fn hosts_by_image(
 async fn inspect_on_any(
     connection: &Connection,
     image: &str,
-    hosts: &[String],
-) -> Result<Vec<String>, Error> {
+    hosts: &[Rc<ContainerInstance>],
+) -> Result<Inspection, Error> {
     let mut result = Err(Error::InvalidInput(
         "no connected host was found".to_owned(),
     ));
@@ -135,10 +181,14 @@ async fn inspect_on_any(
     result
 }
 
-async fn inspect(connection: &Connection, image: &str, host: &str) -> Result<Vec<String>, Error> {
+async fn inspect(
+    connection: &Connection,
+    image: &str,
+    host: &ContainerInstance,
+) -> Result<Inspection, Error> {
     let request = InspectImage {
         name: image.to_owned(),
-        container_instance: host.to_owned(),
+        container_instance: last_part(host.container_instance_arn()).to_owned(),
     };
     let mut stream =
         crate::stream::open_without_task(connection, Purpose::InspectImage(request)).await?;
@@ -146,7 +196,16 @@ async fn inspect(connection: &Connection, image: &str, host: &str) -> Result<Vec
     while let Message::Data(path) = stream.receiver.next().await? {
         paths.push(String::from_utf8_lossy(&path).into_owned());
     }
-    Ok(paths)
+
+    let architecture = host
+        .attributes
+        .iter()
+        .find(|attribute| attribute.name() == ARCHITECTURE);
+    Ok(Inspection {
+        volumes: paths,
+        tag: stream.tag,
+        architecture: architecture.and_then(|attribute| attribute.value.clone()),
+    })
 }
 
 fn undeployed_families(project: &Project, deployed: &[TaskDefinition]) -> Vec<String> {

@@ -134,7 +134,7 @@ pub(super) async fn project(
         promotion.replace_images(&mut project)?;
     }
     if project.is_compose {
-        Box::pin(images::keep_volumes(&connection, &mut project)).await?;
+        Box::pin(images::inspect_all(&connection, &mut project)).await?;
         Box::pin(colocation::pin(
             &connection,
             &mut project,

@@ -11,7 +11,7 @@ use super::follow::Follower;
 use super::target::{Selection, Target};
 use super::up;
 use crate::command::deploy::{service, task};
-use crate::rollout::Follow;
+use crate::rollout::{Follow, Overrule};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Run {
@@ -43,6 +43,8 @@ pub(crate) struct Restart {
     selection: Selection,
     #[command(flatten)]
     follow: Follow,
+    #[command(flatten)]
+    overrule: Overrule,
 }
 
 #[derive(Debug, clap::Args)]
@@ -145,10 +147,12 @@ pub(in crate::command) async fn restart(
 
     let mut updates = Vec::new();
     for name in &names {
-        updates.push(UpdateServiceRequest {
+        let update = UpdateServiceRequest {
             force_new_deployment: Some(true),
+            keep_images: Some(true),
             ..project.update_of(name).await?
-        });
+        };
+        updates.push(restart.overrule.add_to(update, &restart.follow)?);
     }
     let watch = restart
         .follow

@@ -15,7 +15,7 @@ use super::follow::Follower;
 use super::inspect::cell;
 use super::target::{Selection, Target};
 use super::{Flags, record, release_deployed, submit};
-use crate::rollout::{Follow, Watch};
+use crate::rollout::{Follow, Overrule, Watch};
 
 const MAX_SHOWN_CHARACTERS: usize = 60;
 
@@ -69,6 +69,8 @@ struct Options {
     dry_run: bool,
     #[command(flatten)]
     follow: Follow,
+    #[command(flatten)]
+    overrule: Overrule,
 }
 
 pub(in crate::command) async fn run(connection: &Connection, env: Env) -> Result<(), Error> {
@@ -158,6 +160,7 @@ async fn change(target: &Target, changes: VariableChanges, options: Options) -> 
     let flags = Flags {
         dry_run: options.dry_run,
         follow: options.follow,
+        overrule: options.overrule,
         ..Flags::default()
     };
     let is_environment = target.environment.is_some() && target.preview.is_none();

@@ -11,7 +11,7 @@ use super::configuration::Rollout;
 use super::{deployment, find, safety};
 use crate::command::deploy::placement;
 use crate::command::deploy::task_definition::from_flags::{self, Edits};
-use crate::rollout::{self, Follow, Watch};
+use crate::rollout::{self, Follow, Overrule, Watch};
 use crate::views;
 
 /// The exception returned for an update that is based on a stale revision.
@@ -23,6 +23,8 @@ pub(crate) struct Update {
     change: Change,
     #[command(flatten)]
     follow: Follow,
+    #[command(flatten)]
+    overrule: Overrule,
 }
 
 // The flags that `ctl plan update` takes too.
@@ -66,21 +68,17 @@ pub(crate) struct Rollback {
 }
 
 pub(super) async fn run(connection: &Connection, update: Update) -> Result<(), Error> {
-    let watch = update.follow.watch()?;
-    match attempt(connection, &update.change, watch).await {
+    match attempt(connection, &update).await {
         // A concurrent update replaced the revision that we copied. Retry from the new one to keep both changes.
         Err(Error::Rejected { exception, .. }) if exception == CONFLICT => {
-            attempt(connection, &update.change, watch).await
+            attempt(connection, &update).await
         }
         ended => ended,
     }
 }
 
-async fn attempt(
-    connection: &Connection,
-    update: &Change,
-    watch: Option<Watch>,
-) -> Result<(), Error> {
+async fn attempt(connection: &Connection, arguments: &Update) -> Result<(), Error> {
+    let (update, watch) = (&arguments.change, arguments.follow.watch()?);
     let before = find(connection, &update.service).await?;
     let request = request(connection, update, &before).await?;
     let given = update.task_definition.clone();
@@ -112,6 +110,14 @@ async fn attempt(
             before.service_name()
         ));
     }
+
+    let names_image = update.force_new_deployment
+        || update.task_definition.is_some()
+        || !update.edits.images.is_empty();
+    let request = UpdateServiceRequest {
+        keep_images: (!names_image).then_some(true),
+        ..arguments.overrule.add_to(request, &arguments.follow)?
+    };
     send(connection, &before, transaction, request, watch).await
 }
 

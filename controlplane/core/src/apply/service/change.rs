@@ -6,7 +6,7 @@ use crate::deployment::steps;
 use crate::id::{DeploymentId, ServiceId};
 use crate::state::ClusterState;
 use crate::state::service::change::{DeploymentChange, conflict};
-use crate::state::service::{Failure, Service};
+use crate::state::service::{Failure, Service, Withheld};
 use crate::{Event, Rejection, Timestamp};
 
 impl ClusterState {
@@ -28,7 +28,9 @@ impl ClusterState {
             );
             let is_of_a_loop = matches!(
                 change,
-                DeploymentChange::FinishStep { .. } | DeploymentChange::ReportWorse(_)
+                DeploymentChange::FinishStep { .. }
+                    | DeploymentChange::ReportWorse(_)
+                    | DeploymentChange::Withhold(_)
             );
             return Err(if is_of_a_loop {
                 Rejection::stale(message)
@@ -65,6 +67,19 @@ impl ClusterState {
             DeploymentChange::ReportWorse(comparison) => {
                 changed.comparison = Some(comparison);
                 comparison.to_string()
+            }
+            DeploymentChange::Withhold(reason) if reason == current.withheld => {
+                return Ok(Vec::new());
+            }
+            DeploymentChange::Withhold(reason) => {
+                (changed.withheld, changed.switched_at) = (reason, Some(at));
+                self.routing_version = self.version;
+                match reason {
+                    Some(Withheld::Dependencies) => "waits for the other changed services",
+                    Some(Withheld::Control) => "leaves the requests to the old tasks, to see whether the site's errors stop",
+                    None => "takes requests",
+                }
+                .to_owned()
             }
             DeploymentChange::Fail { failure, rollback } => {
                 if failure == Failure::Stopped

@@ -75,10 +75,14 @@ impl ClusterState {
     /// Handles a passing container or load balancer health check. The task becomes healthy once all its checks pass.
     pub(in crate::apply) fn note_checked(&mut self, task: &Task, at: Timestamp) {
         let Some(id) = task.service_id() else { return };
-        if !self.is_healthy(task, at) {
+        let is_healthy = self.is_healthy(task, at);
+        // A task without a check takes requests before it counts as healthy.
+        if is_healthy || self.settings.has_safe_defaults {
+            self.note_split_changed(&id);
+        }
+        if !is_healthy {
             return;
         }
-        self.note_split_changed(&id);
         let must_wait = self
             .service_of(task)
             .is_some_and(|service| service.min_ready().is_some());

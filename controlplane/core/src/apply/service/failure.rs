@@ -9,7 +9,9 @@ use crate::state::ClusterState;
 use crate::state::document::project::express;
 use crate::state::release::Exemption;
 use crate::state::service::failure::{Failure, RollbackTarget};
-use crate::state::service::{Connectivity, RolloutState, Service, circuit_breaker};
+use crate::state::service::{
+    Connectivity, RolloutState, Service, ServiceLoadBalancer, circuit_breaker,
+};
 use crate::state::task::{DesiredStatus, Task};
 use crate::volumes::downgrade;
 use crate::{Event, Rejection, Timestamp, wording};
@@ -92,13 +94,17 @@ impl ClusterState {
         }
         let mut events = vec![Event::DeploymentFailed(id.clone(), deployment)];
         if let Some((rollback, way_back)) = rollback {
+            if let Some(routing) = &way_back.routing {
+                self.pin_routing(id, &routing.load_balancers);
+                self.restore_checks(routing);
+            }
             if let Some(from) = way_back.deployment.filter(|_| adopts) {
                 self.adopt(id, from, rollback);
             }
             let port = express::port(self, &way_back.task_definition);
             self.with_service(id, |service| {
                 service.begin_rollback(rollback, way_back, at);
-                // Restoring the port later would need another deployment.
+                // A log from before format 15 has no routing to restore.
                 if let Some(port) = port.filter(|_| express::is_express(service))
                     && let Some(balancer) = service.spec.load_balancers.first_mut()
                 {
@@ -130,6 +136,10 @@ impl ClusterState {
                     .connectivity
                     .as_deref()
                     .is_none_or(|own| *own == connectivity)
+                && older
+                    .routing
+                    .as_ref()
+                    .is_none_or(|own| own.load_balancers == service.spec.load_balancers)
         });
 
         if let Some(older) = equal {
@@ -182,6 +192,13 @@ impl ClusterState {
                 images: last.images.clone(),
                 deployment: Some(last.id),
                 connectivity: last.connectivity.clone(),
+                routing: last.routing.clone().filter(|routing| {
+                    let mut groups = routing
+                        .load_balancers
+                        .iter()
+                        .flat_map(ServiceLoadBalancer::target_groups);
+                    groups.all(|group| self.target_groups.contains_key(group))
+                }),
             });
         }
         let last = service.completed.first()?;
@@ -190,6 +207,7 @@ impl ClusterState {
             images: Vec::new(),
             deployment: None,
             connectivity: None,
+            routing: None,
         })
     }
 

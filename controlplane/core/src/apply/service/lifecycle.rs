@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use imbl::Vector;
 
-use super::validate;
+use super::{routing, validate};
 use crate::deployment::{incumbent_of_next, versions};
 use crate::id::{DeploymentId, ServiceId};
 use crate::state::ClusterState;
 use crate::state::placement::default_strategy;
 use crate::state::service::{
     Attempts, Connectivity, Counts, Deployment, DeploymentConfiguration, RolloutState, Service,
-    ServiceSettings, ServiceSpec, ServiceStatus, ServiceUpdate,
+    ServiceSettings, ServiceSpec, ServiceStatus, ServiceUpdate, Terms,
 };
 use crate::state::task::{DesiredStatus, LastStatus, Task};
 use crate::state::task_definition::validate::is_name;
@@ -178,6 +178,17 @@ impl ClusterState {
             Some(none) if none.is_empty() => (default_strategy(), false),
             Some(named) => (named, true),
         };
+        let returns_to = update
+            .task_definition
+            .as_ref()
+            .filter(|_| update.rolls_back);
+        let restored = returns_to
+            .and_then(|revision| service.last_routing_of(revision))
+            .cloned();
+        let load_balancers = update.load_balancers.unwrap_or_else(|| match returns_to {
+            Some(revision) => routing::with_ports_of(service, revision),
+            None => before.load_balancers.clone(),
+        });
         let mut spec = ServiceSpec {
             task_definition: update
                 .task_definition
@@ -196,9 +207,7 @@ impl ClusterState {
             health_check_grace_period_seconds: update
                 .health_check_grace_period_seconds
                 .unwrap_or(before.health_check_grace_period_seconds),
-            load_balancers: update
-                .load_balancers
-                .unwrap_or_else(|| before.load_balancers.clone()),
+            load_balancers,
             placement_strategy,
             settings: ServiceSettings {
                 network_configuration: update
@@ -216,7 +225,7 @@ impl ClusterState {
         let before = &service.spec;
         let connectivity = Connectivity::from_settings(&before.settings);
         let rolls = update.force_new_deployment
-            || !update.images.is_empty()
+            || update.rolls_back && !update.images.is_empty()
             || spec.task_definition != before.task_definition
             || spec.load_balancers != before.load_balancers
             || Connectivity::from_settings(&spec.settings) != connectivity
@@ -253,7 +262,11 @@ impl ClusterState {
             for task in &tasks {
                 self.note_images(task);
             }
+            self.pin_routing(id, &spec.load_balancers);
             self.with_service(id, |service| service.archive(at));
+            if let Some(routing) = &restored {
+                self.restore_checks(routing);
+            }
         }
         let service = self
             .services
@@ -292,12 +305,16 @@ impl ClusterState {
         if rolls {
             let next = Deployment {
                 request_id: update.request_id,
+                images: update.images,
+                terms: Terms {
+                    dependents: service.primary().terms.dependents.clone(),
+                    ..update.terms
+                },
                 ..service.next_deployment(deployment, before.desired_count, at)
             };
             let next = if update.rolls_back {
                 Deployment {
                     rolls_back: true,
-                    images: update.images,
                     ..next
                 }
             } else {
@@ -397,7 +414,7 @@ impl ClusterState {
         let was_split = self
             .services
             .get(id)
-            .is_some_and(|service| versions::is_split(self, service));
+            .is_some_and(|service| versions::affects_routes(self, service));
         let Some(service) = self.services.get_mut(id).map(Arc::make_mut) else {
             return Err(Rejection::stale(format!("service {id} is gone")));
         };

@@ -5,11 +5,11 @@ use crate::deployment::versions;
 use crate::id::ServiceId;
 
 impl ClusterState {
-    pub(super) fn note_split_changed(&mut self, id: &ServiceId) {
+    pub(in crate::apply) fn note_split_changed(&mut self, id: &ServiceId) {
         if self
             .services
             .get(id)
-            .is_some_and(|service| versions::is_split(self, service))
+            .is_some_and(|service| versions::affects_routes(self, service))
         {
             self.routing_version = self.version;
         }

@@ -54,6 +54,11 @@ impl ClusterState {
             self.touch_instance(&instance);
             if self.target_groups_of(&task).next().is_some() {
                 self.routing_version = self.version;
+            } else if let Some(service) = task
+                .service_id()
+                .filter(|_| self.settings.has_safe_defaults)
+            {
+                self.note_split_changed(&service);
             }
         }
         if before < LastStatus::Running && task.last_status == LastStatus::Running {

@@ -84,9 +84,10 @@ impl<'a> Pass<'a> {
         let full = self.members.len() >= self.ceiling;
         let held = self.is_held();
         // A new task that has only just become healthy may still crash, so it replaces no old one yet. Neither does one
-        // that passes its checks and fails its requests.
-        let is_in_doubt =
-            self.on_trial || matches!(self.service.primary().failure, Some(Failure::Worse(_)));
+        // that passes its checks and fails its requests, or one whose deployment is paused.
+        let is_in_doubt = self.on_trial
+            || held
+            || matches!(self.service.primary().failure, Some(Failure::Worse(_)));
         let unproven = |member: &&Member<'_>| is_in_doubt && member.newest && member.healthy();
         let proven = self.healthy() - self.members.iter().filter(unproven).count();
         let spare = |member: &Member<'_>| {
@@ -105,7 +106,7 @@ impl<'a> Pass<'a> {
             .iter()
             .filter(|member| member.healthy() && !member.at_home)
             .filter(|member| !member.protected)
-            .filter(|member| !self.awaits_images || !member.stands_in())
+            .filter(|member| !self.defers_stops || !member.stands_in())
             .collect();
         outgoing.sort_by_key(|member| (!member.drains, member.task.created_at, &member.task.id));
         Vec::from_iter(outgoing.into_iter().map(|member| (member, spare(member))))

@@ -5,8 +5,9 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::id::{DeploymentId, TaskDefinitionId, TaskId};
+use crate::id::{DeploymentId, ServiceName, TargetGroupName, TaskDefinitionId, TaskId};
 use crate::state::sealed::Sealed;
+use crate::state::service::ResolvedImage;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Step {
@@ -31,6 +32,21 @@ pub struct Step {
     /// `None` for a resource that is always replaced whole, and before format 14.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fields: Option<FieldChanges>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deployment: Option<Box<PlannedDeployment>>,
+}
+
+/// What the plan knows about a service's deployment, and the API's request cannot say.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PlannedDeployment {
+    /// The digests that its tags had when the release was planned.
+    pub images: Vec<ResolvedImage>,
+    /// The digests to which a rollback returns.
+    pub previous_images: Vec<ResolvedImage>,
+    /// `None` if the release has no file, and leaves them as they are.
+    pub dependents: Option<BTreeSet<ServiceName>>,
+    pub moved_routes: Vec<[TargetGroupName; 2]>,
 }
 
 /// The fields of one resource that a file has declared, each with a digest of its value.
@@ -61,6 +77,7 @@ impl Step {
             restarts: 0,
             outcome: None,
             fields: None,
+            deployment: None,
         }
     }
 }

@@ -76,7 +76,7 @@ impl ClusterState {
             .any(|(_, balancer)| balancer.advanced.is_some())
     }
 
-    /// Returns the services that use a target group and are not deleted, by ID.
+    /// Returns the services that are not deleted, and that use a target group or still have a deployment in it, by ID.
     pub fn services_of_group(
         &self,
         group: &TargetGroupName,

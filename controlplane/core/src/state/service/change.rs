@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Deployment, Failure, HookStatus, PrefetchChange};
+use super::{Deployment, Failure, HookStatus, PrefetchChange, Withheld};
 use crate::id::DeploymentId;
 use crate::state::service::comparison::Comparison;
 use crate::{Exception, Rejection, Timestamp};
@@ -24,6 +24,8 @@ pub enum DeploymentChange {
     Prefetch(PrefetchChange),
     /// The new revision's responses have regressed compared with the old revision's.
     ReportWorse(Comparison),
+    /// Takes the requests away from the new tasks, or gives them back.
+    Withhold(Option<Withheld>),
     /// `rollback` is the deployment that brings the old revision back.
     Fail {
         failure: Failure,

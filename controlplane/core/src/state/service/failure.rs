@@ -5,11 +5,16 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Attempts, Connectivity, Deployment, ResolvedImage, RolloutState, Service, Stage};
+use super::{
+    Attempts, Connectivity, Deployment, ResolvedImage, RolloutState, Routing, Service, Stage,
+    Terms, Withheld,
+};
 use crate::Timestamp;
 use crate::id::{DeploymentId, TaskDefinitionId};
 use crate::state::service::comparison::{Comparison, Verdict};
 use crate::state::task::Task;
+
+const OVERRULE: &str = "; --ignore-errors deploys it anyway";
 
 /// Why a deployment failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +26,12 @@ pub enum Failure {
     HookTimedOut(Stage),
     /// By a user.
     Stopped,
+    /// A task has crashed after it was ready, and so has its replacement.
+    Crashes,
+    /// A pull has failed with this error, and the host has started the image of the old tasks.
+    OldImage(String),
+    /// It has made no progress. The text has the timeout and the obstacle, which a rollback would remove.
+    Timeout(String),
 }
 
 impl fmt::Display for Failure {
@@ -28,10 +39,20 @@ impl fmt::Display for Failure {
         match self {
             Self::CircuitBreaker => formatter.write_str("tasks failed to start"),
             Self::Alarm(name) => write!(formatter, "alarm {name} went off"),
-            Self::Worse(Comparison { verdict: Verdict::TooFewRequests, .. }) => formatter.write_str(
-                "the same version has failed with errors before, and too few requests show that it works now; to deploy it anyway, use \
-                 `--when-worse report`, or `failure_action: continue` in a Compose file"),
-            Self::Worse(comparison) => write!(formatter, "the new revision {comparison}"),
+            Self::Worse(Comparison {
+                verdict: Verdict::TooFewRequests,
+                ..
+            }) => write!(
+                formatter,
+                "the same version has failed with errors before, and too few requests show that it works now{OVERRULE}"
+            ),
+            Self::Worse(comparison) => write!(formatter, "the new revision {comparison}{OVERRULE}"),
+            Self::Crashes => formatter.write_str("its tasks keep crashing"),
+            Self::OldImage(error) => write!(
+                formatter,
+                "its tasks run the old image from the cache: {error}{OVERRULE}"
+            ),
+            Self::Timeout(text) => formatter.write_str(text),
             Self::HookFailed(stage) => write!(formatter, "the hook at {} failed", stage.name()),
             Self::HookTimedOut(stage) => {
                 write!(formatter, "the hook at {} timed out", stage.name())
@@ -49,6 +70,7 @@ pub(crate) struct RollbackTarget {
     /// The deployment whose tasks may still run.
     pub(crate) deployment: Option<DeploymentId>,
     pub(crate) connectivity: Option<Arc<Connectivity>>,
+    pub(crate) routing: Option<Arc<Routing>>,
 }
 
 impl Service {
@@ -60,7 +82,7 @@ impl Service {
             .is_some_and(|problem| problem.starts_with(crate::wording::UNABLE_TO_PLACE))
     }
 
-    /// Records why a task stopped unexpectedly. Increments the failure count if `counts` is set.
+    /// Records why a task stopped unexpectedly. Increments the failure count if `counts` is set, unless a dependency may be the cause.
     pub(crate) fn note_failure(
         &mut self,
         task: &Task,
@@ -71,7 +93,7 @@ impl Service {
         let of = task.service.as_ref().map(|of| of.deployment);
         let mut deployments = self.deployments.iter_mut();
         if let Some(deployment) = deployments.find(|deployment| Some(deployment.id) == of) {
-            let more = u32::from(counts);
+            let more = u32::from(counts && deployment.withheld != Some(Withheld::Dependencies));
             deployment.failed_tasks = deployment.failed_tasks.saturating_add(more);
             deployment.newest_failure = Some(reason);
             deployment.failed_at = Some(at);
@@ -101,6 +123,9 @@ impl Service {
         if let Some(connectivity) = way_back.connectivity {
             self.spec.settings = connectivity.within(&self.spec.settings);
         }
+        if let Some(routing) = way_back.routing {
+            self.spec.load_balancers.clone_from(&routing.load_balancers);
+        }
         self.problem = None;
         self.forgive();
         self.older_starts = Attempts::default();
@@ -108,6 +133,11 @@ impl Service {
             rolls_back: true,
             images: way_back.images,
             request_id: self.primary().request_id.clone(),
+            // A short timeout of the failed deployment must not fail its rollback.
+            terms: Terms {
+                progress_timeout: None,
+                ..self.primary().terms.clone()
+            },
             ..self.next_deployment(id, self.spec.desired_count, at)
         });
     }

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{Deployment, RolloutState, Service, ServiceSpec};
 use crate::ClusterState;
 use crate::Timestamp;
+use crate::id::DeploymentId;
 use crate::state::keys::ServiceKey;
 
 /// As in ECS.
@@ -44,6 +45,15 @@ impl Service {
             .chain(kept.map(|entry| (&entry.deployment, &entry.spec)))
     }
 
+    #[must_use]
+    pub fn find_deployment(&self, id: DeploymentId) -> Option<&Deployment> {
+        let past = self.history.iter().map(|past| &past.deployment);
+        self.deployments
+            .iter()
+            .chain(past)
+            .find(|deployment| deployment.id == id)
+    }
+
     /// Returns the deployments that have just ended, and have no receipt yet.
     pub fn awaiting_receipts(&self, now: Timestamp) -> impl Iterator<Item = &Arc<PastDeployment>> {
         let recent = self
@@ -63,8 +73,9 @@ impl Service {
     pub(crate) fn archive(&mut self, at: Timestamp) {
         if self.is_archived() {
             // Tasks may have failed since it completed, and a rollback must know that.
-            let failed_tasks = self.primary().failed_tasks;
-            Arc::make_mut(&mut self.history[0]).deployment.failed_tasks = failed_tasks;
+            let past = &mut Arc::make_mut(&mut self.history[0]).deployment;
+            past.failed_tasks = self.deployments[0].failed_tasks;
+            past.routing.clone_from(&self.deployments[0].routing);
             return;
         }
         let mut deployment = self.primary().clone();

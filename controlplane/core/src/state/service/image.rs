@@ -1,18 +1,19 @@
 //! Resolves a deployment's image tags to digests.
 //!
-//! Each tag is resolved once per deployment ("Container image resolution" in the ECS guide). The first task to pull
-//! reports the digest, and later tasks use it even if the tag has moved.
+//! Each tag is resolved once per deployment ("Container image resolution" in the ECS guide). Unless a release has planned the digest,
+//! the first task to pull reports it. Later tasks use it even if the tag has moved.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::id::ClusterName;
+use super::Service;
+use crate::id::{ClusterName, TaskDefinitionId};
 use crate::state::ClusterState;
 use crate::state::task::Task;
 use crate::state::task_definition::ContainerDefinition;
 
-pub(crate) const ARCHITECTURE: &str = "ecs.cpu-architecture";
+pub const ARCHITECTURE: &str = "ecs.cpu-architecture";
 
 /// The digest that a container's tag resolved to on one architecture.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +24,30 @@ pub struct ResolvedImage {
 }
 
 impl ClusterState {
+    /// Returns the digests that a service runs, for the containers to which `revision` gives the same image.
+    #[must_use]
+    pub fn images_to_keep(
+        &self,
+        service: &Service,
+        revision: &TaskDefinitionId,
+    ) -> Vec<ResolvedImage> {
+        let primary = service.primary();
+        let name = |id, image: &ResolvedImage| {
+            Some(
+                &self
+                    .task_definitions
+                    .get(id)?
+                    .container(&image.container)?
+                    .image,
+            )
+        };
+        let images = primary.images.iter();
+        images
+            .filter(|image| name(revision, image) == name(&primary.task_definition, image))
+            .cloned()
+            .collect()
+    }
+
     /// Returns the images that a host should keep even when unused: those of services, and of each family's latest
     /// revision, which is likely to run next. `cluster` is the cluster configured in the host's agent.
     #[must_use]
@@ -67,12 +92,7 @@ impl ClusterState {
     pub fn image_for(&self, task: &Task, container: &ContainerDefinition) -> String {
         let resolved = || {
             let instance = self.container_instances.get(&task.container_instance)?;
-            let of = task.service.as_ref()?;
-            let service = self.service_of(task)?;
-            let deployment = service
-                .deployments
-                .iter()
-                .find(|deployment| deployment.id == of.deployment)?;
+            let deployment = self.service_of(task)?.deployment_of(task)?;
             let architecture = instance.attribute(ARCHITECTURE);
             deployment.images.iter().find(|image| {
                 image.container == container.name && image.architecture.as_deref() == architecture

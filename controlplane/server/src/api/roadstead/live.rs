@@ -11,6 +11,8 @@ pub(super) mod volumes;
 use std::sync::Arc;
 use std::time::Duration;
 
+use roadstead_core::id::DeploymentId;
+use roadstead_core::verdict::Change;
 use roadstead_core::{Command, Rejection, Timestamp};
 use roadstead_proto::console::{
     DescribeTrafficRequest, DescribeTrafficResponse, ListLogStreamsRequest, ListLogStreamsResponse,
@@ -75,11 +77,19 @@ async fn watch_service(
     let (views, stream) = mpsc::channel(QUEUE);
     let (node, stop) = (Arc::clone(&api.node), api.services.stop.clone());
     roadstead_client::spawn(async move {
+        let change = Change {
+            service: &id,
+            deployment: DeploymentId::parse(request.deployment()),
+            began: clock::now(),
+            progress_timeout: request
+                .progress_timeout_ms
+                .map(|milliseconds| Duration::from_millis(milliseconds.unsigned_abs())),
+        };
         let ended = leader_term.ended.clone();
         let moved = tokio::select! {
             () = stop.cancelled() => true,
             () = ended.cancelled() => true,
-            () = service_views::watch(&node, &leader_term, &id, &views) => false,
+            () = service_views::watch(&node, &leader_term, change, &views) => false,
         };
         if moved {
             let moved = Status::unavailable("this server is no longer the leader; watch again");

@@ -2,10 +2,10 @@
 
 use roadstead_core::deployment::losses;
 use roadstead_core::fitness::{Fitness, fitness};
-use roadstead_core::id::ServiceId;
 use roadstead_core::state::service::rollback::Rollback;
 use roadstead_core::state::service::{Deployment, RolloutState, Service};
 use roadstead_core::state::task::{DesiredStatus, TargetHealth, Task};
+use roadstead_core::verdict::{self, Change, Verdict};
 use roadstead_core::{ClusterState, Rejection, Timestamp};
 use roadstead_proto::console;
 
@@ -20,11 +20,18 @@ const NEWEST_DEPLOYMENTS: usize = 3;
 /// Builds a service's live view, with the load balancers' current request counts.
 pub(crate) fn view(
     state: &ClusterState,
-    id: &ServiceId,
+    change: Change<'_>,
     now: Timestamp,
     presence: &Presence,
 ) -> Result<console::ServiceView, Rejection> {
+    let id = change.service;
     let service = state.service(id)?;
+    let verdict = verdict::judge(
+        state,
+        change,
+        &|deployment| presence.evidence(deployment),
+        now,
+    );
     let receipt = |deployment: &Deployment| {
         let counts = deployment
             .receipt
@@ -65,9 +72,24 @@ pub(crate) fn view(
             .map(|task| task_view(state, service, task, now))
             .collect(),
         urls: super::url::urls(state, service),
-        waiting_for: presence
-            .wait_of(state, service, now)
-            .map(|wait| wait.to_string()),
+        verdict: Some(
+            match verdict {
+                Verdict::Running | Verdict::Waiting(_) => "RUNNING",
+                Verdict::Succeeded => "SUCCEEDED",
+                Verdict::Failed(_) => "FAILED",
+            }
+            .to_owned(),
+        ),
+        waiting_for: if let Verdict::Waiting(wait) = verdict {
+            Some(wait.to_string())
+        } else {
+            None
+        },
+        failure: if let Verdict::Failed(failure) = verdict {
+            Some(failure.reason)
+        } else {
+            None
+        },
         receipts: service.deployments.iter().map(receipt).collect(),
         rollback_deployment_arn: Some(match service.rollback() {
             Some(Rollback::StopDeployment { deployment, .. }) => {
@@ -89,7 +111,7 @@ fn task_view(
 ) -> console::TaskView {
     let fitness = fitness(state, service, task, now);
     let healthy = fitness == Fitness::Healthy;
-    let target = if service.spec.load_balancers.is_empty() {
+    let target = if service.balancers_of(task).is_empty() {
         None
     } else if task.draining_until.is_some() {
         Some("draining")

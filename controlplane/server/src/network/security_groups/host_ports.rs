@@ -74,7 +74,7 @@ fn open_ports(state: &ClusterState, task: &Task) -> Vec<(Protocol, u16)> {
         .map(|mapping| (mapping.protocol, mapping.host_port));
     let balancers = state
         .service_of(task)
-        .map_or(&[][..], |service| &service.spec.load_balancers);
+        .map_or(&[][..], |service| service.balancers_of(task));
     let unrouted = task.containers.iter().flat_map(|container| {
         let bindings = container.port_bindings.iter().filter(|binding| {
             let mut targets = balancers

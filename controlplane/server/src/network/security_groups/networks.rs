@@ -162,7 +162,9 @@ fn ports_for_hosts(state: &ClusterState, task: &Task) -> Vec<PortRange> {
     let definition = state.task_definitions.get(&task.task_definition);
     let Some(definition) = definition.filter(|_| !networks(state, task).is_empty()) else {
         let service = task.service_id().and_then(|id| state.services.get(&id));
-        let port = service.and_then(|service| express::task_port(state, service, task));
+        let port = service
+            .filter(|service| express::is_express(service))
+            .and_then(|_| express::port(state, &task.task_definition));
         return to_ranges(BTreeSet::from_iter(port.map(|port| (Protocol::Tcp, port))));
     };
     let mapped = definition

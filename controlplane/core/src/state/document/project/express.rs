@@ -6,7 +6,6 @@ use crate::arn::name_id;
 use crate::id::{ServiceId, TaskDefinitionId};
 use crate::resources::Protocol;
 use crate::state::service::Service;
-use crate::state::task::Task;
 
 /// The container that receives the requests.
 pub const CONTAINER: &str = "Main";
@@ -49,10 +48,4 @@ pub fn port(state: &ClusterState, revision: &TaskDefinitionId) -> Option<u16> {
         [only] if only.protocol == Protocol::Tcp => Some(only.container_port),
         _ => None,
     }
-}
-
-/// Returns the port on which a task of an Express service serves. During an update, it can differ from the service's.
-#[must_use]
-pub fn task_port(state: &ClusterState, service: &Service, task: &Task) -> Option<u16> {
-    is_express(service).then(|| port(state, &task.task_definition))?
 }

@@ -72,7 +72,10 @@ async fn take_turn(api: &Api, name: &str) -> Result<(), ApiError> {
         };
 
         let (api, author) = (api.for_stack(&run.stack), run.stack.author.name.clone());
-        if !actions::by(author, Box::pin(pass(&api, run, &mut Vec::new()))).await? {
+        // The ID tells which deployments belong to this operation.
+        let (operation, mut changes) = (run.stack.operation.id.clone(), Vec::new());
+        let pass = crate::trace::resume(Some(&operation), Box::pin(pass(&api, run, &mut changes)));
+        if !actions::by(author, Box::pin(pass)).await? {
             sleep(MIN_PAUSE).await;
             drop(timeout(INTERVAL, states.changed()).await);
         }
@@ -147,7 +150,13 @@ async fn pass(api: &Api, run: &mut Run, changes: &mut Changes) -> Result<bool, A
         api.newest(),
         report::of_this_leader(&api.services.leader_terms),
     );
+    let term = api.services.leader_terms.current().ok();
     let steps = run.due(World {
+        witness: &|deployment| {
+            term.as_ref()
+                .map(|term| term.presence.evidence(deployment))
+                .unwrap_or_default()
+        },
         state: &state,
         now: clock::now(),
         port_error: &|port| {

@@ -120,6 +120,12 @@ pub(in crate::api) async fn update(
         .filter(|_| update.rolls_back)
     {
         update.images = service.rollback_images(revision).to_vec();
+    } else if request.keep_images() && state.settings.has_safe_defaults {
+        let revision = update
+            .task_definition
+            .as_ref()
+            .unwrap_or(&service.spec.task_definition);
+        update.images = state.images_to_keep(service, revision);
     }
     let connect = request.service_connect_configuration.as_ref();
     update.settings.service_connect = discovery::service_connect(&state, &id.cluster, connect)?;

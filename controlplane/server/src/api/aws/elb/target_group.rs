@@ -2,10 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use std::sync::Arc;
+
 use roadstead_core::id::TargetGroupName;
 use roadstead_core::state::load_balancer::Listener;
+use roadstead_core::state::service::{GroupCheck, ServiceStatus, ServiceUpdate};
 use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::state::target_group::DeclaredTargetSettings;
+use roadstead_core::state::task::Task;
 use roadstead_core::targets::{self, Target};
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
 use roadstead_proto::elb::{
@@ -102,8 +106,64 @@ async fn changed(
             before: Some(Box::new(known.clone())),
         })
     };
-    let state = api.change(decide).await?;
+
+    // A release plans these deployments itself.
+    let state = api.read().await?;
+    let command = decide(&state)?;
+    let mut commands = if api.context.is_planned {
+        Vec::new()
+    } else {
+        trials_of_check(&state, &command)
+    };
+    let state = if commands.is_empty() {
+        api.change(decide).await?
+    } else {
+        commands.push(command);
+        api.write_all(commands).await?
+    };
     Ok(described(&state, &[name])?)
+}
+
+/// Returns a deployment for each service with safe defaults that a command gives another health check. Its old tasks keep the old check,
+/// and serve until new tasks have passed the new one.
+fn trials_of_check(state: &ClusterState, command: &Command) -> Vec<Command> {
+    let Command::ModifyTargetGroup {
+        name,
+        spec,
+        before: Some(before),
+    } = command
+    else {
+        return Vec::new();
+    };
+    if !state.settings.has_safe_defaults
+        || GroupCheck::from_group(before).is_equivalent(&GroupCheck::from_group(spec))
+    {
+        return Vec::new();
+    }
+
+    let services = state.services_of_group(name).filter(|service| {
+        let is_serving = |task: &Arc<Task>| {
+            task.was_healthy
+                && task
+                    .service
+                    .as_ref()
+                    .is_some_and(|of| of.deployment == service.primary().id)
+        };
+        service.status == ServiceStatus::Active
+            && service.spec.has_safe_defaults()
+            && service.spec.target_groups().any(|own| own == name)
+            && state.live_tasks_of(&service.id).any(is_serving)
+    });
+    Vec::from_iter(services.map(|service| Command::UpdateService {
+        id: service.id.clone(),
+        update: ServiceUpdate {
+            force_new_deployment: true,
+            images: service.primary().images.clone(),
+            ..ServiceUpdate::default()
+        },
+        deployment: crate::id::deployment(),
+        at: crate::clock::now(),
+    }))
 }
 
 /// Removes non-AWS fields for AWS clients, which read attributes with a separate operation.

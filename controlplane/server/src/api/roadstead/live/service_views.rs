@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use roadstead_core::id::ServiceId;
+use roadstead_core::verdict::Change;
 use roadstead_proto::console::ServiceView;
 use tokio::sync::mpsc;
 use tokio::time::{Duration, MissedTickBehavior, interval};
@@ -21,7 +21,7 @@ const REFRESH: Duration = Duration::from_millis(250);
 pub(super) async fn watch(
     node: &Node,
     leader_term: &LeaderTerm,
-    id: &ServiceId,
+    change: Change<'_>,
     views: &mpsc::Sender<Result<ServiceView, Status>>,
 ) {
     let mut newest = node.watch();
@@ -35,7 +35,7 @@ pub(super) async fn watch(
             _ = refresh.tick() => {}
         }
         let state = Arc::clone(&newest.borrow_and_update());
-        match view(&state, id, clock::now(), &leader_term.presence) {
+        match view(&state, change, clock::now(), &leader_term.presence) {
             Ok(view) => {
                 // Durations differ on every refresh, so they do not count as a change.
                 let news = without_durations(view.clone());

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_core::ClusterState;
+use roadstead_core::deployment::evidence::Evidence;
 use roadstead_core::id::TaskDefinitionId;
 use roadstead_core::release::{self, Next};
 use roadstead_core::state::document::project;
@@ -67,7 +68,7 @@ pub(super) fn release(state: &ClusterState, release: &Release) -> wire::Release 
     let next = release
         .status
         .is_active()
-        .then(|| release::next(state, release, &BTreeSet::new(), clock::now()));
+        .then(|| release::next(state, release, &|_| Evidence::default(), clock::now()));
     let services = release
         .services
         .iter()

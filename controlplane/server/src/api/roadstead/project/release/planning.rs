@@ -146,6 +146,9 @@ impl Plan {
     pub(super) async fn stored_steps(&self, api: &Api) -> Result<Vec<Arc<Step>>, Status> {
         let mut stored = Vec::new();
         for (mut step, action) in self.steps() {
+            // A server of the last release would drop it.
+            step.deployment
+                .take_if(|_| !api.newest().settings.has_safe_defaults);
             let text = json!(action).to_string();
             step.action = Some(if action.has_secret() {
                 Payload::Sealed(

@@ -216,7 +216,7 @@ impl Runner<'_> {
         match &action {
             Action::Impossible(reason) => return Err(invalid(reason)),
             // A superseded release may have run it since the plan was made.
-            Action::RunJob(job) => {
+            Action::RunJob(job) if !job.has_new_image => {
                 let record =
                     stored_record(&state, &id.cluster, &id.project).map_err(ApiError::from)?;
                 if record.completed_jobs.get(&step.name) == job.run.task_definition.as_ref() {

@@ -63,7 +63,7 @@ fn check_selection(
         return Ok(());
     };
     let others = Vec::from_iter(
-        unfinished_services(state, release)
+        unfinished_services(state, release, crate::clock::now())
             .into_iter()
             .filter(|name| !spec.only.contains(*name)),
     );

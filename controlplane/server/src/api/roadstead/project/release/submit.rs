@@ -114,6 +114,7 @@ pub(in crate::api) async fn start(
     let mut release = submission
         .into_release(api, &state, number)
         .map_err(ApiError::from)?;
+    release.ignores_errors = request.ignore_errors();
     (release.steps, release.token) = (steps, request.client_token);
     if let Some(milliseconds) = request.progress_timeout_ms {
         release.progress_timeout = Duration::from_millis(milliseconds.unsigned_abs());

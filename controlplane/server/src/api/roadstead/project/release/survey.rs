@@ -10,7 +10,7 @@ use roadstead_core::id::{LoadBalancerName, ServiceId, ServiceName};
 use roadstead_core::state::document::project::{self, ResourceKind};
 use roadstead_core::state::document::scalable_target::ScalableTarget;
 use roadstead_core::state::release::{Kind, ProjectId};
-use roadstead_core::state::service::{Service, ServiceStatus};
+use roadstead_core::state::service::{RolloutState, Service, ServiceStatus};
 use roadstead_project::arn::last_part;
 use roadstead_project::{Current, Revision, Spec};
 use roadstead_proto::console::{ListSchedulesRequest, schedules_rpc};
@@ -260,6 +260,15 @@ async fn services(
                 .first()
                 .map(|revision| (name.clone(), revision.clone())),
         );
+        let mut deployments = service.deployments.iter();
+        let completed =
+            deployments.find(|deployment| deployment.rollout_state == RolloutState::Completed);
+        current
+            .completed_images
+            .extend(completed.map(|deployment| (name.clone(), deployment.images.clone())));
+        current
+            .images
+            .insert(name.clone(), service.primary().images.clone());
         let revision = state.task_definitions.get(&service.spec.task_definition);
         let volumes = revision
             .into_iter()

@@ -3,10 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use super::trial::Outcome;
-use super::{PassInputs, crashes, steps, waits};
+use super::Change;
+use crate::deployment::evidence::Evidence;
+use crate::deployment::trial::Outcome;
+use crate::deployment::{PassInputs, steps, waits, withholding};
 use crate::id::DeploymentId;
-use crate::state::keys::{ReleaseKey, ServiceKey};
+use crate::state::keys::ServiceKey;
 use crate::state::service::comparison::Comparison;
 use crate::state::service::{
     Activity, Deployment, DeploymentChange, Failure, Service, TrafficAnalysis,
@@ -49,20 +51,26 @@ pub fn monitor(
         })
     });
     let mut commands: Vec<_> = receipts.collect();
-    commands.extend(change(state, service, now, reported).map(|change| {
-        Command::ChangeDeployment {
+    let Some(deployment) = service.deployment_in_progress() else {
+        return commands;
+    };
+
+    let evidence = reported.evidence(deployment);
+    let command =
+        change(state, service, &evidence, now, reported).map(|change| Command::ChangeDeployment {
             service: service.id.clone(),
-            deployment: service.primary().id,
+            deployment: deployment.id,
             change,
             at: now,
-        }
-    }));
+        });
+    commands.extend(command.or_else(|| withholding::switch(state, service, &evidence, now)));
     commands
 }
 
 fn change(
     state: &ClusterState,
     service: &Service,
+    evidence: &Evidence,
     now: Timestamp,
     reported: &mut impl BalancerReports,
 ) -> Option<DeploymentChange> {
@@ -79,17 +87,15 @@ fn change(
         .deployment_configuration
         .circuit_breaker
         .unwrap_or_default();
-    if breaker.enable && keeps_crashing(state, service, deployment) {
+    if let Some(failure) = fault_to_record(state, service, evidence, now) {
         return Some(DeploymentChange::Fail {
-            failure: Failure::CircuitBreaker,
+            failure,
             rollback: breaker.rollback.then(|| reported.deployment_id()),
         });
     }
 
     let comparison = reported.compare(deployment, rollout.analysis);
-    if let Outcome::Failed(worse) =
-        waits::outcome(state, service, reported.trial(deployment).as_ref(), now)
-    {
+    if let Outcome::Failed(worse) = waits::outcome(state, service, evidence, now) {
         // The totals include latencies, and the old version's earlier requests.
         let totals = comparison.filter(|totals| totals.new.errors > 0);
         let worse = totals.map_or(worse, |totals| Comparison {
@@ -103,7 +109,7 @@ fn change(
         });
     }
     if let Some(worse) = comparison.filter(|comparison| comparison.verdict.is_worse()) {
-        if rollout.rolls_back_on_regression() {
+        if rollout.rolls_back_on_regression() && !deployment.terms.ignores_errors {
             return Some(DeploymentChange::Fail {
                 failure: Failure::Worse(worse),
                 rollback: Some(reported.deployment_id()),
@@ -125,21 +131,29 @@ fn change(
     )
 }
 
-/// A release judges the crashes of its own deployments, because it knows their dependencies.
-fn keeps_crashing(state: &ClusterState, service: &Service, deployment: &Deployment) -> bool {
-    let active = state.releases.find(ReleaseKey::Active);
-    let has_threshold = service
+/// Returns the fault for which the deployment in progress fails now, if the service's settings allow that.
+pub(super) fn fault_to_record(
+    state: &ClusterState,
+    service: &Service,
+    evidence: &Evidence,
+    now: Timestamp,
+) -> Option<Failure> {
+    let has_breaker = service
         .spec
         .deployment_configuration
         .circuit_breaker
-        .is_some_and(|breaker| breaker.threshold.is_some());
-    service.spec.has_safe_defaults()
-        && !has_threshold
-        && deployment.source.is_some()
-        && crashes::is_loop(&crashes::of_deployment(state, service, deployment))
-        && active
-            .flat_map(|release| release.services.values())
-            .all(|member| member.deployment != Some(deployment.id))
+        .is_some_and(|breaker| breaker.enable);
+    let is_safe =
+        has_breaker && service.spec.has_safe_defaults() && state.settings.has_safe_defaults;
+    let deployment = service.replacement().filter(|_| is_safe)?;
+
+    let change = Change {
+        service: &service.id,
+        deployment: Some(deployment.id),
+        began: deployment.created_at,
+        progress_timeout: None,
+    };
+    super::fault(state, service, change, evidence, now)
 }
 
 /// Ignores alarms that were already firing when the deployment began, because the deployment may be the fix.
