@@ -248,7 +248,7 @@ impl<R: Runtime> Engine<R> {
             if let Some(task) = known {
                 gone.remove(&task.definition.id);
                 let failed = task.lacks_secrets(&desired.secrets_error, now);
-                task.want_drain(desired.drain.as_ref());
+                task.want_drain(desired.drain.as_ref(), now);
                 if task.want(DesiredTaskState::from_proto(desired), now) || failed {
                     self.dirty.insert(task.definition.id.clone());
                 }
@@ -268,7 +268,7 @@ impl<R: Runtime> Engine<R> {
         for id in &gone {
             self.tasks
                 .entry(id.clone())
-                .and_modify(|task| task.want_drain(None));
+                .and_modify(|task| task.want_drain(None, now));
             if let Some(task) = self.tasks.get_mut(id)
                 && (task.has_stopped() || !self.volumes.has_disputed_copy(task))
                 && task.want(DesiredTaskState::Gone, now)

@@ -36,7 +36,7 @@ use self::health::ports::PortCheck;
 use self::health::status::StatusChecks;
 pub(crate) use container::{ContainerId, ContainerProgress, Exit, OutOfMemory};
 pub(crate) use definition::{Definition, LOG_DRIVERS, NetworkMode, Sharing, TaskId};
-pub(crate) use stopping::Stopping;
+pub(crate) use stopping::{PendingDrain, Stopping};
 pub(crate) use transition::Now;
 
 /// The kernel's range of CPU shares. ECS uses the minimum for the values 0 and 1.

@@ -7,7 +7,7 @@ use std::future::Future;
 use std::num::NonZero;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use futures_util::future::{OptionFuture, join, join_all};
 use roadstead_client::with_causes;
@@ -34,8 +34,8 @@ pub(super) enum Outcome {
     Exited(Exit),
     /// Contains the number of connections that are still in use.
     Drained(u32),
-    /// Contains the failure, if there was one.
-    RanPreStop(Option<String>),
+    /// Contains the time that one command took, and its failure, if there was one.
+    RanPreStop(Duration, Option<String>),
     Signalled(Result<(), RuntimeError>),
     Pulled(Vec<Result<Image, RuntimeError>>),
     Launched(Result<(), RuntimeError>),
@@ -82,10 +82,12 @@ impl<R: Runtime> Engine<R> {
                 let id = task.container_id(*container);
                 Box::pin(async move { Outcome::Exited(runtime.wait(&id).await) })
             }
-            Action::Drain { .. } => serving::drain(runtime, task, task.stopping.drain.clone()?),
+            Action::Drain { .. } => {
+                serving::drain(runtime, task, task.stopping.drain.clone()?, pass)
+            }
             Action::PreStop { container, .. } => {
                 let timeout = task.containers[*container].stop_timeout(self.settings.stop_timeout);
-                serving::pre_stop(runtime, task, *container, timeout)
+                serving::pre_stop(runtime, task, *container, timeout)?
             }
             Action::Signal {
                 container, signal, ..

@@ -62,13 +62,12 @@ impl<R: Runtime> Engine<R> {
                 self.tasks
                     .entry(id.clone())
                     .and_modify(|task| task.drained(busy_connections));
-                changed = false;
                 None
             }
-            Outcome::RanPreStop(failure) => {
+            Outcome::RanPreStop(time, failure) => {
                 self.tasks
                     .entry(id.clone())
-                    .and_modify(|task| task.ran_pre_stop(container, failure));
+                    .and_modify(|task| task.ran_pre_stop(container, time, failure));
                 None
             }
             Outcome::Signalled(result) => self.signalled(&action, container, result),

@@ -205,7 +205,8 @@ fn stop(task: &Task, stop_timeout: Duration, now: Instant, plan: &mut Plan) {
 
     let stops = |c: &(usize, &Container)| c.1.phase == Phase::Running && !task.is_needed(c.0);
     for (container, state) in task.containers.iter().enumerate().filter(stops) {
-        let (awaits_pre_stop, task) = (task.awaits_pre_stop(container), task.definition.id.clone());
+        let awaits_pre_stop = task.next_pre_stop(container).is_some();
+        let task = task.definition.id.clone();
         if awaits_pre_stop {
             plan.actions.push(Action::PreStop { task, container });
             continue;

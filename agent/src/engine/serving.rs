@@ -5,7 +5,6 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use roadstead_client::proto::agent;
 use roadstead_client::spawn_blocking;
 use tokio::time::{Instant, sleep};
 use tracing::debug;
@@ -17,7 +16,7 @@ use crate::runtime::{Runtime, RuntimeError};
 use crate::task::drain::{Connections, Drain};
 use crate::task::health::ProbeResult;
 use crate::task::readiness::Ports;
-use crate::task::{ContainerId, Phase, Protocol, Task};
+use crate::task::{ContainerId, Now, PendingDrain, Phase, Protocol, Task};
 
 const MIN_DRAIN_PAUSE: Duration = Duration::from_millis(50);
 const MAX_DRAIN_PAUSE: Duration = Duration::from_millis(500);
@@ -61,11 +60,16 @@ fn add_ports(process: u32, open: &mut Ports) -> io::Result<()> {
 }
 
 /// Waits until a task has answered the requests that it is working on.
-pub(super) fn drain<R: Runtime>(runtime: Arc<R>, task: &Task, order: agent::Drain) -> Effect {
+pub(super) fn drain<R: Runtime>(
+    runtime: Arc<R>,
+    task: &Task,
+    order: PendingDrain,
+    now: Now,
+) -> Effect {
     let (id, containers) = (task.definition.id.clone(), one_per_namespace(task));
     Box::pin(async move {
         let drained = match processes(&*runtime, &containers).await {
-            Ok(processes) => wait_for_requests(processes, &order).await,
+            Ok(processes) => wait_for_requests(processes, &order, order.remaining(now)).await,
             Err(error) => Err(io::Error::other(error)),
         };
         Outcome::Drained(drained.unwrap_or_else(|error| {
@@ -76,8 +80,12 @@ pub(super) fn drain<R: Runtime>(runtime: Arc<R>, task: &Task, order: agent::Drai
 }
 
 /// Returns the number of connections that are still in use.
-async fn wait_for_requests(processes: Vec<u32>, order: &agent::Drain) -> io::Result<u32> {
-    let (began, limit) = (Instant::now(), Duration::from_millis(order.milliseconds));
+async fn wait_for_requests(
+    processes: Vec<u32>,
+    order: &PendingDrain,
+    limit: Duration,
+) -> io::Result<u32> {
+    let began = Instant::now();
     let mut drain = None;
     loop {
         let processes = processes.clone();
@@ -104,29 +112,27 @@ fn connections(processes: &[u32]) -> io::Result<Connections> {
     Ok(connections)
 }
 
-/// Runs a container's pre-stop commands in order, until one fails. They share the timeout.
+/// Runs a container's next pre-stop command, if it has one. Its commands share the timeout.
 pub(super) fn pre_stop<R: Runtime>(
     runtime: Arc<R>,
     task: &Task,
     container: usize,
     timeout: Duration,
-) -> Effect {
-    let (id, commands) = (
-        task.container_id(container),
-        task.containers[container].pre_stop_commands(),
-    );
-    Box::pin(async move {
+) -> Option<Effect> {
+    let id = task.container_id(container);
+    let (command, elapsed) = task.next_pre_stop(container)?;
+    let remaining = timeout.saturating_sub(Duration::from_secs(elapsed.as_secs()));
+
+    let effect: Effect = Box::pin(async move {
         let began = Instant::now();
-        for command in commands {
-            let remaining = timeout.saturating_sub(Duration::from_secs(began.elapsed().as_secs()));
-            match runtime.probe(&id, None, &command, remaining).await {
-                Ok(ProbeResult::Passed) => {}
-                Ok(ProbeResult::Failed(failure)) => return Outcome::RanPreStop(Some(failure)),
-                Err(error) => return Outcome::RanPreStop(Some(reason::of(&error))),
-            }
-        }
-        Outcome::RanPreStop(None)
-    })
+        let failure = match runtime.probe(&id, None, &command, remaining).await {
+            Ok(ProbeResult::Passed) => None,
+            Ok(ProbeResult::Failed(failure)) => Some(failure),
+            Err(error) => Some(reason::of(&error)),
+        };
+        Outcome::RanPreStop(began.elapsed(), failure)
+    });
+    Some(effect)
 }
 
 /// Returns one running container for each of a task's network namespaces.

@@ -44,6 +44,8 @@ pub(super) struct Record {
     removed: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     readiness: Option<Readiness>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    stopping: Option<task::Stopping>,
     /// Set in a legacy record that is a copy of the versioned one. A legacy record without it was written last.
     #[serde(default, skip_serializing)]
     beside: Option<String>,
@@ -146,7 +148,7 @@ impl From<&Task> for Record {
             times,
             removed,
             readiness,
-            stopping: _,
+            stopping,
         } = task.clone();
         Self {
             version: Some(VERSION),
@@ -157,6 +159,7 @@ impl From<&Task> for Record {
             times,
             removed,
             readiness,
+            stopping: (stopping != task::Stopping::default()).then_some(stopping),
             beside: None,
         }
     }
@@ -173,6 +176,7 @@ impl From<Record> for Task {
             times,
             removed,
             readiness,
+            stopping,
             beside: _,
         } = record;
         Self {
@@ -183,7 +187,7 @@ impl From<Record> for Task {
             times,
             removed,
             readiness,
-            stopping: task::Stopping::default(),
+            stopping: stopping.unwrap_or_default(),
         }
     }
 }

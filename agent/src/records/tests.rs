@@ -1,7 +1,12 @@
+use std::time::Duration;
+
+use roadstead_client::proto::agent::Drain;
+use roadstead_client::proto::ecs::PreStopCommand;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::task::{DesiredTaskState, Phase, fixture};
+use crate::task::health::Probe;
+use crate::task::{DesiredTaskState, Now, Phase, fixture};
 
 /// Legacy records of a running task and a stopped task.
 const RUNNING: &str = include_str!("fixtures/running.json");
@@ -160,4 +165,59 @@ fn an_unreadable_record_is_told_with_the_places_that_can_be_read() {
     );
     assert_eq!(unreadable("b2").places[&0].bindings.len(), 1);
     assert!(unreadable("c3").places.is_empty());
+}
+
+#[test]
+fn a_drain_continues_after_a_restart_until_its_original_deadline() {
+    let bench = Bench::new();
+    let now = fixture::now();
+    let drain = Drain {
+        milliseconds: 90_000,
+        load_balancers: vec![1],
+        http_ports: vec![80],
+    };
+    let mut task = fixture::full("a1");
+    task.want_drain(Some(&drain), now);
+    task.want(DesiredTaskState::Stopped, now);
+    bench.records.keep(&task).unwrap();
+
+    // The new session repeats the drain.
+    let later = Now {
+        wall: now.wall + 30_000,
+        ..now
+    };
+    let mut task = bench.only_task();
+    task.want_drain(Some(&drain), later);
+    let pending = task.stopping.drain.clone().unwrap();
+    assert_eq!(pending.remaining(later), Duration::from_secs(60));
+    assert_eq!(pending.http_ports, [80]);
+
+    task.drained(0);
+    bench.records.keep(&task).unwrap();
+    assert_eq!(bench.only_task().stopping.drain, None);
+}
+
+#[test]
+fn a_finished_pre_stop_command_does_not_run_again_after_a_restart() {
+    let bench = Bench::new();
+    let mut task = fixture::full("a1");
+    let extensions = task.containers[0]
+        .definition
+        .roadstead
+        .get_or_insert_default();
+    for name in ["first", "second", "third"] {
+        let command = vec![name.to_owned()];
+        extensions.pre_stop.push(PreStopCommand { command });
+    }
+
+    let time = Duration::from_secs(2);
+    task.ran_pre_stop(0, time, None);
+    bench.records.keep(&task).unwrap();
+    let second = Probe::Command(vec!["second".to_owned()]);
+    assert_eq!(bench.only_task().next_pre_stop(0), Some((second, time)));
+
+    // A failure skips the third command.
+    task.ran_pre_stop(0, time, Some("exit code 1".to_owned()));
+    bench.records.keep(&task).unwrap();
+    assert_eq!(bench.only_task().next_pre_stop(0), None);
 }

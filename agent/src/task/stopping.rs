@@ -1,10 +1,11 @@
 //! The steps before a task gets its stop signal, and the report of an unclean stop.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use nix::libc::SIGKILL;
 use roadstead_client::proto::agent::{Drain, UncleanStop};
+use serde::{Deserialize, Serialize};
 
 use super::health::Probe;
 use super::{Container, DesiredTaskState, Exit, Now, OutOfMemory, Stop, Task};
@@ -14,23 +15,50 @@ const ABRUPT_EXIT: Duration = Duration::from_millis(250);
 /// Higher exit codes mean that a signal ended the process.
 const MAX_OWN_EXIT_CODE: i32 = 128;
 
-/// Not persisted: a restarted agent skips the drain, and runs the pre-stop commands again.
-#[derive(Debug, Clone, Default, PartialEq)]
+/// Stored in the task's record, so that a restarted agent continues the stop. Never rename a field.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
 pub(crate) struct Stopping {
     /// Present until the task's requests have finished.
-    pub drain: Option<Drain>,
+    pub drain: Option<PendingDrain>,
     busy_connections: u32,
-    /// The containers whose pre-stop commands have run.
-    prepared: BTreeSet<usize>,
+    /// By container.
+    pre_stop: BTreeMap<usize, PreStopProgress>,
     pre_stop_failure: Option<String>,
     has_graceful_exit: bool,
 }
 
+/// A [`Drain`] with a deadline, which a restart of the agent does not extend.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct PendingDrain {
+    /// Milliseconds since the epoch.
+    ends_at: i64,
+    pub load_balancers: Vec<u32>,
+    pub http_ports: Vec<u32>,
+}
+
+impl PendingDrain {
+    pub(crate) fn remaining(&self, now: Now) -> Duration {
+        Duration::from_millis(u64::try_from(self.ends_at.saturating_sub(now.wall)).unwrap_or(0))
+    }
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+struct PreStopProgress {
+    /// The index of the next command.
+    next: usize,
+    elapsed: Duration,
+}
+
 impl Task {
     /// Starts or cancels a drain. Call it before the task's desired state changes.
-    pub(crate) fn want_drain(&mut self, drain: Option<&Drain>) {
+    pub(crate) fn want_drain(&mut self, drain: Option<&Drain>, now: Now) {
         if drain.is_none() || (!self.is_ending() && self.has_own_network()) {
-            self.stopping.drain = drain.cloned();
+            self.stopping.drain = drain.map(|drain| PendingDrain {
+                ends_at: now.wall.saturating_add_unsigned(drain.milliseconds),
+                load_balancers: drain.load_balancers.clone(),
+                http_ports: drain.http_ports.clone(),
+            });
         }
     }
 
@@ -39,13 +67,29 @@ impl Task {
         self.stopping.busy_connections = busy_connections;
     }
 
-    pub(crate) fn awaits_pre_stop(&self, container: usize) -> bool {
-        !self.stopping.prepared.contains(&container)
-            && !self.containers[container].pre_stop_commands().is_empty()
+    /// Returns a container's next pre-stop command, and the time that its earlier ones have taken.
+    pub(crate) fn next_pre_stop(&self, container: usize) -> Option<(Probe, Duration)> {
+        let progress = self.stopping.pre_stop.get(&container);
+        let progress = progress.copied().unwrap_or_default();
+        let extensions = self.containers[container].definition.roadstead.as_ref()?;
+        let hook = extensions.pre_stop.get(progress.next)?;
+        Some((Probe::Command(hook.command.clone()), progress.elapsed))
     }
 
-    pub(crate) fn ran_pre_stop(&mut self, container: usize, failure: Option<String>) {
-        self.stopping.prepared.insert(container);
+    /// Records the end of one command. A failure skips the container's other commands.
+    pub(crate) fn ran_pre_stop(
+        &mut self,
+        container: usize,
+        time: Duration,
+        failure: Option<String>,
+    ) {
+        let progress = self.stopping.pre_stop.entry(container).or_default();
+        progress.next = if failure.is_some() {
+            usize::MAX
+        } else {
+            progress.next + 1
+        };
+        progress.elapsed += time;
         self.stopping.pre_stop_failure = self.stopping.pre_stop_failure.take().or(failure);
     }
 
@@ -94,17 +138,6 @@ impl Container {
         self.exit_code == Some(MAX_OWN_EXIT_CODE + SIGKILL)
             && !self.reason.starts_with(OutOfMemory::OwnLimit.reason())
             && !chose_sigkill
-    }
-
-    pub(crate) fn pre_stop_commands(&self) -> Vec<Probe> {
-        let commands = self
-            .definition
-            .roadstead
-            .iter()
-            .flat_map(|extensions| &extensions.pre_stop);
-        commands
-            .map(|hook| Probe::Command(hook.command.clone()))
-            .collect()
     }
 
     /// Returns the time between the stop signal and SIGKILL.

@@ -83,7 +83,7 @@ impl Task {
 
     /// Stops the task because its host is being shut down; returns whether it had to be stopped.
     pub(crate) fn end_with_host(&mut self, now: Now) -> bool {
-        self.want_drain(None);
+        self.want_drain(None, now);
         if self.is_ending() {
             return false;
         }
