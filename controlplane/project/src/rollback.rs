@@ -6,10 +6,12 @@
 use std::collections::BTreeMap;
 
 use roadstead_core::Rejection;
+use roadstead_core::arn::name_id;
 use roadstead_core::release::rollback::Undo;
 use roadstead_core::release::variables;
 use roadstead_core::state::document::project::Project;
 use roadstead_core::state::release::{FieldChanges, Kind, Step, Verb};
+use roadstead_core::state::service::MAX_TASKS;
 use serde_json::json;
 
 use crate::fields::{self, Fields as _};
@@ -18,6 +20,7 @@ use crate::plan::merge::set;
 use crate::spec::{Changed, Listener, LoadBalancer, Rollback};
 use crate::{Change, Current, Policy, Spec};
 
+const COUNT: &str = "desired_count";
 const HOOKS: &str = "deployment_configuration.lifecycle_hooks";
 
 /// Returns `None` for a resource that is new, has never worked, or is of a kind that rollbacks leave alone.
@@ -28,7 +31,8 @@ pub(crate) fn describe(current: &Current, change: &Change) -> Option<String> {
     if let Description::Service(request) = &mut description {
         let service = &current.services[name];
         let dormant = service.dormant_tasks.as_ref().and_then(|tasks| tasks.count);
-        request.desired_count = Some(service.desired_count() + dormant.unwrap_or(0));
+        let count = service.desired_count() + dormant.unwrap_or(0);
+        request.desired_count = declared_count(current, name).or(Some(count));
         request.task_definition = Some(current.completed.get(name)?.to_string());
         request.role.clone_from(&service.role_arn);
         // Their URLs are secret.
@@ -49,6 +53,15 @@ pub(crate) fn describe(current: &Current, change: &Change) -> Option<String> {
     Some(json!(description).to_string())
 }
 
+/// Returns the count that a service's last release declared. A rollback returns to it, and not to a count that was set by hand since.
+fn declared_count(current: &Current, name: &str) -> Option<i32> {
+    let key = (Kind::Service, name.to_owned());
+    let digest = current.declarations.fields.get(&key)?.get(COUNT)?;
+    // Only the digest is stored, but there are few possible counts.
+    let count = (0..=MAX_TASKS).find(|count| name_id(&count.to_string()) == *digest)?;
+    count.try_into().ok()
+}
+
 /// Returns the fields that a rollback of this change restores.
 pub(crate) fn restorable(current: &Current, change: &Change) -> Option<FieldChanges> {
     let mut fields = change.fields.clone()?;
@@ -57,6 +70,12 @@ pub(crate) fn restorable(current: &Current, change: &Change) -> Option<FieldChan
     {
         if service.values().contains_key(HOOKS) {
             fields.changed.remove(HOOKS);
+        }
+        if declared_count(current, &change.name).is_some() {
+            fields.declared_before.insert(COUNT.to_owned());
+        } else if service.desired_count == Some(0) {
+            // No file is known to have asked for this, and a rollback must not take the service down.
+            fields.changed.remove(COUNT);
         }
         // The release takes over a deployment that has not completed.
         if current.completed.get(&change.name).map(ToString::to_string) != service.task_definition {

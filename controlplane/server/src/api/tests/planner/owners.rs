@@ -181,3 +181,39 @@ async fn an_immutable_field_that_the_file_has_not_changed_blocks_no_release() {
         "{remarks}"
     );
 }
+
+#[tokio::test]
+async fn a_rollback_restores_the_declared_count_and_not_a_manual_one() {
+    let server = Server::start().await;
+    let file = |colour: &str, count: u32| {
+        spec(&json!({"environment": {"COLOUR": colour}, "deploy": {"replicas": count}})).unwrap()
+    };
+
+    // Without declarations, the earlier file's count is unknown, and the newer one stays.
+    for (manual, newer, is_adopted, expected) in [
+        (0, 2, false, 2),
+        (0, 3, false, 2),
+        (5, 0, false, 2),
+        (2, 3, false, 2),
+        (0, 3, true, 3),
+    ] {
+        let cluster = deployed(&server, &file("red", 2)).await;
+        if is_adopted {
+            cluster.forget_declarations().await;
+        }
+        let state = cluster.0.newest();
+        let mut ids = state.services.keys();
+        let id = ids.find(|id| id.service.as_str() == "shop-web").unwrap();
+        let scale =
+            json!({"cluster": id.cluster.as_str(), "service": "shop-web", "desiredCount": manual});
+        cluster.call("ecs:UpdateService", scale).await;
+
+        cluster.apply(&file("blue", newer)).await.unwrap();
+        assert!(cluster.roll_back().await);
+        let count = cluster.0.newest().services[id].spec.desired_count;
+        assert_eq!(
+            count, expected,
+            "scaled to {manual}, then released with {newer}"
+        );
+    }
+}
