@@ -380,3 +380,21 @@ fn a_daemon_and_a_database_return_in_the_same_pass() {
 
     assert_eq!([fleet.sizes("db"), fleet.sizes("daemon")], [[500], [500]]);
 }
+
+#[test]
+fn a_problem_ends_with_the_drain_of_the_only_host() {
+    let mut fleet = Fleet::new(&["a"]);
+    fleet.state.settings.has_safe_defaults = true;
+    fleet.create("web", 2, |_| {});
+    fleet.settle();
+
+    fleet.set_host_status("a", InstanceStatus::Draining);
+    fleet.pass_after(1);
+    assert!(fleet.problem("web").contains("is draining"));
+
+    fleet.set_host_status("a", InstanceStatus::Active);
+    fleet.pass_after(1);
+    assert_eq!(fleet.problem("web"), "");
+    assert_eq!(fleet.hosts("web"), "a a");
+    assert!(fleet.state.services[&service("web")].steady);
+}

@@ -243,7 +243,13 @@ impl ClusterState {
             Some(true) => Ok(Vec::new()),
             Some(false) => {
                 self.tell(id, message, at);
-                self.with_service(id, |service| service.problem = Some(message.to_owned()));
+                // A problem can end without a task's start, and then only the next steady state clears it. A daemon
+                // can be settled while its problem lasts, and would alternate between the two.
+                let unsettles = self.settings.has_safe_defaults;
+                self.with_service(id, |service| {
+                    service.problem = Some(message.to_owned());
+                    service.steady &= !unsettles || service.spec.settings.is_daemon();
+                });
                 Ok(vec![Event::ServiceUpdated(id.clone())])
             }
         }
