@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use expect_test::expect;
 use roadstead_client::proto::console::{self, ServiceView, TaskView};
-use roadstead_client::proto::ecs::{Deployment, Service, ServiceEvent};
+use roadstead_client::proto::ecs::{
+    Deployment, DeploymentReport, RevisionTraffic, Service, ServiceDeployment, ServiceEvent,
+    TrafficComparison,
+};
 
 use super::Rollout;
 use super::lines::{self, Lines};
@@ -357,6 +360,35 @@ fn the_receipt_for_people() {
         web is at web:2 after 3.2 s (ecs-svc/2)
           served 960   retried 2   failed 0   cut at the deadline 0"#]]
     .assert_eq(&receipt.text(&rollout()));
+}
+
+#[test]
+fn the_samples_of_a_comparison_do_not_look_like_parts_of_the_served_requests() {
+    let sample = |requests| RevisionTraffic {
+        requests: Some(requests),
+        errors: Some(0),
+        p95_milliseconds: Some(1.2),
+    };
+    let mut view = end();
+    view.service_deployments.push(ServiceDeployment {
+        report: Some(DeploymentReport {
+            deployment: Some("ecs-svc/2".into()),
+            comparison: Some(TrafficComparison {
+                verdict: Some("NOT_WORSE".into()),
+                new_revision: Some(sample(851)),
+                old_revision: Some(sample(719)),
+            }),
+            ..DeploymentReport::default()
+        }),
+        ..ServiceDeployment::default()
+    });
+    expect![[r#"
+        web is at web:2 after 3.2 s (ecs-svc/2)
+          served 960   retried 2   failed 0   cut at the deadline 0
+          new      0.0 % errors, p95 1.2 ms (sample of 851 requests)
+          old      0.0 % errors, p95 1.2 ms (sample of 719 requests, which can predate the deployment)
+          verdict  not worse"#]]
+    .assert_eq(&Receipt::from_view(&rollout(), &view).text(&rollout()));
 }
 
 #[test]

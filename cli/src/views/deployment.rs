@@ -62,20 +62,26 @@ pub(crate) fn deployments(deployments: &[ServiceDeployment]) -> String {
 }
 
 /// Returns three lines: traffic statistics for each revision, and the verdict.
+///
+/// The request counts are sample sizes, and do not add up to a receipt's `served`.
 pub(crate) fn comparison(comparison: &TrafficComparison) -> String {
-    let line = |name, traffic: Option<RevisionTraffic>| {
+    let line = |name, traffic: Option<RevisionTraffic>, note| {
         let traffic = traffic.unwrap_or_default();
         format!(
-            "  {name:<7}  {} requests, {} errors, p95 {}\n",
-            traffic.requests(),
+            "  {name:<7}  {} errors, p95 {} (sample of {} requests{note})\n",
             errors(traffic),
-            p95(traffic)
+            p95(traffic),
+            traffic.requests()
         )
     };
     format!(
         "{}{}  verdict  {}",
-        line("new", comparison.new_revision),
-        line("old", comparison.old_revision),
+        line("new", comparison.new_revision, ""),
+        line(
+            "old",
+            comparison.old_revision,
+            ", which can predate the deployment"
+        ),
         verdict(comparison)
     )
 }
