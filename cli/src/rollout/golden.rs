@@ -10,7 +10,7 @@ use roadstead_client::proto::ecs::{
 };
 
 use super::Rollout;
-use super::lines::{self, Lines};
+use super::lines::{self, Earlier, Lines};
 use super::live::{self, Screen};
 use super::receipt::Receipt;
 
@@ -231,6 +231,46 @@ fn each_reason_for_a_failed_task_is_said_once() {
 }
 
 #[test]
+fn a_watch_that_joins_late_labels_earlier_failures_until_they_recur() {
+    let mut first = failing("OutOfMemoryError");
+    first.receipts[0].duration_ms = Some(600_000);
+    let service = first.service.as_mut().unwrap();
+    service.deployments[0].failed_tasks = Some(3);
+    service.events.insert(
+        0,
+        event(3, 201.0, "(service web) was unable to place a task."),
+    );
+
+    let mut second = first.clone();
+    let service = second.service.as_mut().unwrap();
+    service.deployments[0].failed_tasks = Some(4);
+    service.events.insert(
+        0,
+        event(4, 801.0, "(service web) was unable to place a task."),
+    );
+
+    let (mut lines, mut screen) = (Lines::default(), Screen::default());
+    let mut show = |view: ServiceView| {
+        let piped = lines.after(&view, "ecs-svc/2", Duration::ZERO).join("\n");
+        screen.set_view(view);
+        [piped, screen.redraw(&rollout(), Duration::ZERO)]
+    };
+    // Whether each line with these words has the label.
+    let labels = |text: &str, words: &str| {
+        let found = text.lines().filter(|line| line.contains(words));
+        Vec::from_iter(found.map(|line| line.contains("earlier: ")))
+    };
+    for text in show(first) {
+        assert_eq!(labels(&text, "a task failed"), [true], "{text}");
+        assert_eq!(labels(&text, "unable to place"), [true], "{text}");
+    }
+    for text in show(second) {
+        assert_eq!(labels(&text, "a task failed"), [false], "{text}");
+        assert!(labels(&text, "unable to place").contains(&false), "{text}");
+    }
+}
+
+#[test]
 fn a_failure_comes_with_what_helps() {
     let told = |failure| {
         let lines = Lines::default().after(&failing(failure), "ecs-svc/2", Duration::ZERO);
@@ -253,6 +293,7 @@ fn a_terminal_shows_why_the_newest_task_failed() {
     let frame = live::frame(
         &rollout(),
         &failing("OutOfMemoryError"),
+        &Earlier::default(),
         Duration::ZERO,
         false,
     );
@@ -277,7 +318,13 @@ fn a_rollout_without_load_balancer_says_what_it_waits_for() {
             "    0.0s  waiting for the new tasks to become healthy; see `ctl why web`"
         ]
     );
-    let frame = live::frame(&rollout(), &running, Duration::ZERO, false);
+    let frame = live::frame(
+        &rollout(),
+        &running,
+        &Earlier::default(),
+        Duration::ZERO,
+        false,
+    );
     assert!(frame.contains("  waiting for the new tasks"), "{frame}");
 }
 
@@ -295,7 +342,13 @@ fn the_elapsed_time_is_aligned() {
 
 #[test]
 fn a_terminal_shows_bars_tallies_and_the_newest_events() {
-    let frame = live::frame(&rollout(), &middle(), Duration::from_millis(1230), true);
+    let frame = live::frame(
+        &rollout(),
+        &middle(),
+        &Earlier::default(),
+        Duration::from_millis(1230),
+        true,
+    );
     expect![[r#"
         web to web:2  ecs-svc/2  IN_PROGRESS  1.2 s
 

@@ -5,13 +5,47 @@ use std::time::Duration;
 
 use roadstead_base::output::terminal::plain;
 use roadstead_client::proto::console::{ServiceView, TaskView};
-use roadstead_client::proto::ecs::Deployment;
+use roadstead_client::proto::ecs::{Deployment, Service, ServiceEvent};
 
 use super::progress;
 use crate::views;
 use crate::views::deployment::verdict;
 
 const QUIET_TIME: Duration = Duration::from_secs(20);
+/// A deployment that is older than this at the first view was started by an earlier command.
+const MAX_NEW_DEPLOYMENT_MS: i64 = 5_000;
+
+/// The service at the start of a watch that joins a deployment late. Its failures and events are labelled, because their causes may be gone.
+#[derive(Debug, Default)]
+pub(crate) struct Earlier(Service);
+
+impl Earlier {
+    pub(crate) fn from_first_view(view: &ServiceView, deployment: &str) -> Self {
+        // The server measures this duration, so the client's clock does not matter.
+        let is_late = view.receipts.iter().any(|receipt| {
+            receipt.deployment() == deployment && receipt.duration_ms() > MAX_NEW_DEPLOYMENT_MS
+        });
+        Self(view.service.clone().filter(|_| is_late).unwrap_or_default())
+    }
+
+    pub(crate) fn failure_line(&self, ours: &Deployment, service: &Service) -> Option<String> {
+        let failure = views::deployment::newest_failure(ours)?;
+        let is_earlier = progress::find(&self.0, ours.id()).is_some_and(|first| {
+            first.failed_tasks >= ours.failed_tasks
+                && views::deployment::newest_failure(first) == Some(failure)
+        });
+        Some(labelled(is_earlier, &progress::told(failure, service)))
+    }
+
+    pub(crate) fn event_line(&self, event: &ServiceEvent, verbose: bool) -> Option<String> {
+        let line = progress::event_line(event, verbose)?;
+        Some(labelled(self.0.events.contains(event), &line))
+    }
+}
+
+fn labelled(is_earlier: bool, line: &str) -> String {
+    format!("{}{line}", if is_earlier { "earlier: " } else { "" })
+}
 
 /// Prints each step once.
 #[derive(Debug, Default)]
@@ -25,6 +59,7 @@ pub(crate) struct Lines {
     healthy_quarters: usize,
     /// The step, weights and verdict, which can return to an earlier value.
     standing: String,
+    earlier: Option<Earlier>,
 }
 
 impl Lines {
@@ -55,9 +90,17 @@ impl Lines {
         let Some(ours) = progress::find(&service, deployment) else {
             return Vec::new();
         };
+        let earlier = self
+            .earlier
+            .get_or_insert_with(|| Earlier::from_first_view(view, deployment));
         if elapsed < self.quiet_time && views::deployment::newest_failure(ours).is_none() {
             return Vec::new();
         }
+        let failure = earlier.failure_line(ours, &service);
+        let events = progress::events_since(&service, deployment).rev();
+        let events = Vec::from_iter(
+            events.filter_map(|event| Some((event, earlier.event_line(event, self.verbose)?))),
+        );
 
         let mut lines = Vec::from_iter(self.printed.is_empty().then(|| {
             format!(
@@ -74,16 +117,10 @@ impl Lines {
         if ours.rollout_state() != "FAILED" && old.any(|task| task.desired_status() == "STOPPED") {
             lines.push("draining and stopping the old tasks".to_owned());
         }
-        lines.extend(
-            views::deployment::newest_failure(ours)
-                .map(|failure| progress::told(failure, &service)),
-        );
+        lines.extend(failure);
         lines.retain(|line| self.printed.insert(line.clone()));
 
-        for event in progress::events_since(&service, deployment).rev() {
-            let Some(line) = progress::event_line(event, self.verbose) else {
-                continue;
-            };
+        for (event, line) in events {
             let key = if self.verbose { event.id() } else { &line };
             if self.printed.insert(key.to_owned()) {
                 lines.push(line);

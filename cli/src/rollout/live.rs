@@ -1,6 +1,6 @@
 //! Live rollout display for terminals: a single frame, redrawn in place.
 //!
-//! A frame is a pure function of the view and the elapsed time. Line wrapping is disabled while drawing, so the cursor
+//! A frame is a pure function of the first and newest views and the elapsed time. Line wrapping is disabled while drawing, so the cursor
 //! can move up by the number of lines written, regardless of terminal width.
 
 use std::time::Duration;
@@ -9,6 +9,7 @@ use roadstead_base::output::terminal::{paragraphs, plain};
 use roadstead_client::proto::console::ServiceView;
 use roadstead_client::proto::ecs::{Deployment, Service};
 
+use super::lines::Earlier;
 use super::{Rollout, progress};
 use crate::views;
 
@@ -22,6 +23,7 @@ pub(crate) struct Screen {
     note: Option<String>,
     lines: usize,
     verbose: bool,
+    earlier: Option<Earlier>,
 }
 
 impl Screen {
@@ -46,7 +48,12 @@ impl Screen {
     /// Returns the text and escape sequences that replace the previous frame.
     pub(crate) fn redraw(&mut self, rollout: &Rollout, elapsed: Duration) -> String {
         let mut text = match &self.view {
-            Some(view) => frame(rollout, view, elapsed, self.verbose),
+            Some(view) => {
+                let earlier = self
+                    .earlier
+                    .get_or_insert_with(|| Earlier::from_first_view(view, &rollout.deployment));
+                frame(rollout, view, earlier, elapsed, self.verbose)
+            }
             None => format!("{} is waiting for the control plane\n", rollout.service),
         };
         if let Some(note) = &self.note {
@@ -71,6 +78,7 @@ impl Screen {
 pub(crate) fn frame(
     rollout: &Rollout,
     view: &ServiceView,
+    earlier: &Earlier,
     elapsed: Duration,
     verbose: bool,
 ) -> String {
@@ -104,17 +112,14 @@ pub(crate) fn frame(
         ));
     }
     let ours = progress::find(&service, &rollout.deployment);
-    if let Some(failure) = ours.and_then(views::deployment::newest_failure) {
-        frame.push_str(&format!(
-            "\n  {}\n",
-            plain(&progress::told(failure, &service))
-        ));
+    if let Some(failure) = ours.and_then(|ours| earlier.failure_line(ours, &service)) {
+        frame.push_str(&format!("\n  {}\n", plain(&failure)));
     }
     if let Some(waits) = ours.and_then(|ours| progress::waits_for_health(ours, view)) {
         frame.push_str(&format!("\n  {waits}\n"));
     }
     let mut events: Vec<String> = progress::events_since(&service, &rollout.deployment)
-        .filter_map(|event| progress::event_line(event, verbose))
+        .filter_map(|event| earlier.event_line(event, verbose))
         .take(NEWEST_EVENTS)
         .collect();
     events.dedup();

@@ -101,6 +101,10 @@ pub(super) async fn run(connection: &Connection, create: Create) -> Result<(), E
     let (Some(service), Some(watch)) = (&response.service, watch) else {
         return show(&response);
     };
+    // A repeated command can find the rollout finished, and then its events are history.
+    if matches!(service.deployments.as_slice(), [only] if only.rollout_state() == "COMPLETED") {
+        return show(&response);
+    }
     // The file may name the cluster.
     let connection = &connection.to_cluster(request.cluster.clone());
     let outcome = rollout::follow_first(connection, service, watch).await;
