@@ -8,6 +8,7 @@ use roadstead_base::output::terminal;
 use roadstead_client::proto::console::{Release, ReleaseFailure, ReleaseService};
 
 use super::{submit, view};
+use crate::command::deploy::service::safety;
 use crate::command::deploy::task;
 
 const LOG_LINES: i32 = 20;
@@ -65,7 +66,25 @@ pub(super) async fn judge(connection: &Connection, release: &Release) -> Result<
             .for_each(|line| eprintln!("  {}", terminal::line(&without_colours(line))));
     }
     eprintln!("\n{}\n", summary(release));
-    Err(error(release, failure))
+
+    let error = error(release, failure);
+    // A rollback has restored the old percentages, which would hide that the release already stopped first.
+    let steps = release
+        .steps
+        .iter()
+        .filter(|step| step.name == failure.name);
+    let changes_order = steps
+        .flat_map(|step| &step.differences)
+        .any(|field| field.path().ends_with("maximumPercent") && field.to() == "100");
+    if changes_order || failure.kind() != "service" {
+        return Err(error);
+    }
+    Err(Box::pin(safety::suggest_stop_first(
+        connection,
+        failure.name(),
+        error,
+    ))
+    .await)
 }
 
 fn summary(release: &Release) -> String {

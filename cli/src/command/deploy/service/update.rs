@@ -118,7 +118,15 @@ async fn attempt(connection: &Connection, arguments: &Update) -> Result<(), Erro
         keep_images: (!names_image).then_some(true),
         ..arguments.overrule.add_to(request, &arguments.follow)?
     };
-    send(connection, &before, transaction, request, watch).await
+    let Err(error) = send(connection, &before, transaction, request, watch).await else {
+        return Ok(());
+    };
+    Err(Box::pin(safety::suggest_stop_first(
+        connection,
+        before.service_name(),
+        error,
+    ))
+    .await)
 }
 
 /// Returns a plan request for the update, without registering a revision.
