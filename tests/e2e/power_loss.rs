@@ -95,6 +95,7 @@ async fn a_stream_ends_when_its_server_loses_power() -> anyhow::Result<()> {
     let request = WatchServiceRequest {
         service: Some("web".to_owned()),
         cluster: None,
+        ..WatchServiceRequest::default()
     };
     // Like `ctl`, this drops the client and keeps only the stream.
     let mut views = hosts

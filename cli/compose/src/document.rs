@@ -197,6 +197,7 @@ impl Reader {
             .insert(family.clone(), depends_on.into_iter().collect());
         project.waits_for.clone_from(&project.depends_on);
         project.jobs.push(Job {
+            has_new_image: false,
             run: RunTaskRequest {
                 task_definition: Some(family),
                 ..Default::default()

@@ -62,7 +62,7 @@ pub struct Project {
     pub folder: Option<std::path::PathBuf>,
     pub configuration: Option<Configuration>,
     pub image_copies: Vec<ImageCopy>,
-    pub tags: Vec<roadstead_proto::console::TagDigest>,
+    pub tags: Vec<roadstead_client::proto::console::TagDigest>,
     pub record: record::Record,
 }
 

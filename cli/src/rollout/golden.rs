@@ -72,6 +72,8 @@ fn view(
     tasks: Vec<TaskView>,
 ) -> ServiceView {
     ServiceView {
+        verdict: None,
+        failure: None,
         service_deployments: Vec::new(),
         rollback_deployment_arn: None,
         urls: Vec::new(),

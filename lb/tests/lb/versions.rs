@@ -11,7 +11,13 @@ async fn site(version: &'static str) -> Backend {
         let mut response = text(version);
         match request.uri().path() {
             "/" => {}
-            path if path.ends_with(&format!("/{version}.js")) => {}
+            path if path.contains(&format!("/{version}.")) => {}
+            "/maintenance" => {
+                *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
+                response
+                    .headers_mut()
+                    .insert("retry-after", "60".parse().unwrap());
+            }
             "/orders" if version == "old" => {}
             "/orders" | "/outage" => *response.status_mut() = StatusCode::INTERNAL_SERVER_ERROR,
             path if path.starts_with("/assets/") => drop(
@@ -81,9 +87,9 @@ async fn until_trial(lb: &mut Lb, rates: [(u64, u64); 3]) {
         errors,
         control_requests,
         control_errors,
-        old_scripts: 0,
         suspect_requests,
         suspect_errors,
+        ..TrialCounts::default()
     };
     lb.until(|report| report.counts[0].trial == Some(expected))
         .await;
@@ -180,13 +186,81 @@ async fn a_version_without_traffic_serves_no_asset() {
 }
 
 #[tokio::test]
-async fn a_failed_read_is_repeated_on_the_old_version_as_a_control() {
+async fn a_failed_read_is_never_repeated_and_the_next_one_is_its_control() {
     let (mut lb, _backends) = start(1000).await;
-    assert_eq!(browse(&lb, 1, "/orders").await.status, 200);
-    until_trial(&mut lb, [(1, 1), (0, 0), (0, 1)]).await;
+    for expected in [500, 500, 500, 200, 500, 200] {
+        assert_eq!(browse(&lb, 1, "/orders").await.status, expected);
+    }
+    until_trial(&mut lb, [(4, 4), (3, 3), (0, 2)]).await;
+    lb.until(|report| (report.counts[0].served, report.counts[0].retried) == (6, 0))
+        .await;
+}
 
-    assert_eq!(browse(&lb, 1, "/outage").await.status, 500);
-    until_trial(&mut lb, [(2, 2), (0, 0), (1, 2)]).await;
+#[tokio::test]
+async fn only_a_missing_asset_is_sent_twice_and_the_receipt_counts_it() {
+    let (mut lb, _backends) = start(1000).await;
+    browse(&lb, 1, "/").await;
+    for (path, expected) in [
+        ("/old.otf", (200, "old")),
+        ("/old.json", (200, "old")),
+        ("/neither.json", (404, "new")),
+        ("/old.php", (404, "new")),
+        ("/confirm", (404, "new")),
+        // An HTML page is a real answer to anything but a script or a stylesheet.
+        ("/assets/jane.doe", (200, "new")),
+    ] {
+        let answer = browse(&lb, 1, path).await;
+        assert_eq!((answer.status, answer.text()), expected, "{path}");
+    }
+    lb.until(|report| (report.counts[0].served, report.counts[0].retried) == (7, 3))
+        .await;
+}
+
+#[tokio::test]
+async fn a_maintenance_page_is_no_error() {
+    let (mut lb, _backends) = start(1000).await;
+    for _ in 0..5 {
+        let answer = browse(&lb, 1, "/maintenance").await;
+        assert_eq!((answer.status, answer.text()), (503, "new"));
+    }
+    until_trial(&mut lb, [(0, 5), (0, 0), (0, 0)]).await;
+}
+
+/// Sends a request as a page's script does.
+async fn fetch(lb: &Lb, browser: usize, path: &str) -> Answer {
+    let agent = format!("User-Agent: Mozilla/{browser}");
+    lb.get_with(path, &["Host: lb", &agent, "Sec-Fetch-Mode: cors"])
+        .await
+}
+
+#[tokio::test]
+async fn an_open_page_keeps_its_version_until_its_browser_navigates() {
+    let (mut lb, _backends) = start(0).await;
+    assert_eq!(browse(&lb, 1, "/").await.text(), "old");
+
+    lb.apply(|table| split(table, 1000)).await;
+    assert_eq!(fetch(&lb, 1, "/").await.text(), "old");
+    assert_eq!(browse(&lb, 1, "/").await.text(), "new");
+    assert_eq!(fetch(&lb, 1, "/").await.text(), "new");
+}
+
+#[tokio::test]
+async fn browsers_move_to_the_new_version_of_an_api_without_pages() {
+    let (lb, _backends) = start(1000).await;
+    assert_eq!(fetch(&lb, 1, "/").await.text(), "new");
+}
+
+#[tokio::test]
+async fn the_errors_of_one_old_page_are_no_evidence() {
+    let (mut lb, _backends) = start(1000).await;
+    browse(&lb, 0, "/").await;
+    lb.apply(|table| drop(table.target_groups[0].targets.remove(0)))
+        .await;
+
+    for browser in [1, 1, 1, 1, 2, 3] {
+        assert_eq!(fetch(&lb, browser, "/orders").await.status, 500);
+    }
+    until_trial(&mut lb, [(1, 2), (0, 0), (0, 0)]).await;
 }
 
 #[tokio::test]

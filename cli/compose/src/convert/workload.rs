@@ -204,7 +204,11 @@ impl Workload {
                         .and_then(|policy| policy.max_restarts)
                         .unwrap_or(DEFAULT_JOB_RESTARTS)
                 };
-                project.jobs.push(Job { run, restarts });
+                project.jobs.push(Job {
+                    run,
+                    restarts,
+                    has_new_image: false,
+                });
             }
             Kind::Scheduled {
                 expression,

@@ -253,3 +253,21 @@ fn a_first_deployment_that_never_completed_replaces_its_crashed_task() {
             .any(|task| task.task_definition == old[0].task_definition)
     );
 }
+
+#[test]
+fn a_paused_deployment_keeps_its_old_tasks() {
+    let mut fleet = with_safe_defaults();
+    fleet.run_healthy_for(15);
+    release(&mut fleet);
+    fleet.run_for(1);
+    assert_eq!(of_revision(&fleet, 2).len(), 2);
+
+    fleet.apply(roadstead_core::Command::ChangeDeployment {
+        service: service("web"),
+        deployment: web(&fleet).primary().id,
+        change: roadstead_core::state::service::DeploymentChange::Pause,
+        at: fleet.now,
+    });
+    fleet.run_healthy_for(60);
+    assert_eq!(of_revision(&fleet, 1).len(), 2);
+}

@@ -1,7 +1,7 @@
 //! How tasks start and stop serving: ports, old addresses, and crashes after a task was ready.
 
+use roadstead_core::deployment::evidence::Evidence;
 use roadstead_core::deployment::waits::{self, Wait};
-use roadstead_core::deployment::{BalancerReports, monitor};
 use roadstead_core::fitness::ports;
 use roadstead_core::health::{self, Traffic};
 use roadstead_core::network::forwards;
@@ -11,6 +11,7 @@ use roadstead_core::state::service::{Deployment, RolloutState, ServiceUpdate, Tr
 use roadstead_core::state::task::ports::{PortReport, Ports};
 use roadstead_core::state::task::{HealthStatus, LastStatus, Task};
 use roadstead_core::state::task_definition::NetworkMode;
+use roadstead_core::verdict::{BalancerReports, monitor};
 use serde_json::{from_value, json};
 
 use crate::dormancy::EXITED;
@@ -121,7 +122,7 @@ fn a_grace_period_is_progress_until_it_has_passed() {
     for expected in [Some(Wait::Stopping), None] {
         fleet.run_for(100);
         assert_eq!(
-            waits::current(&fleet.state, web(&fleet), None, fleet.now),
+            waits::current(&fleet.state, web(&fleet), &Evidence::default(), fleet.now),
             expected
         );
     }
@@ -175,6 +176,7 @@ fn a_crash_loop_is_blamed_on_a_deployment_for_ten_minutes() {
 fn after_a_crash_loop_the_next_revision_must_outlive_the_crashed_tasks() {
     for is_fixed in [true, false] {
         let mut fleet = with_late_crashes(0);
+        fleet.state.settings.has_safe_defaults = true;
         release(&mut fleet);
         fleet.run_healthy_for(30);
         assert_eq!(

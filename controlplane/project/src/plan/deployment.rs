@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use roadstead_core::id::{ServiceName, TargetGroupName};
 use roadstead_core::state::release::{Difference, Kind, PlannedDeployment};
 use roadstead_core::state::service::ResolvedImage;
-use roadstead_proto::ecs::CreateServiceRequest;
+use roadstead_proto::ecs::{ContainerDefinition, CreateServiceRequest};
 
 use super::prune::{abandoned_groups, registered_groups};
 use super::{Change, destinations};
@@ -65,7 +65,7 @@ pub(super) fn keeps_images(project: &Spec, file: &CreateServiceRequest) -> bool 
         let mut images = definition
             .container_definitions
             .iter()
-            .map(|container| container.image());
+            .map(ContainerDefinition::image);
         images.all(|image| image.contains('@') || project.tags.contains_key(image))
     });
     project.policy.keeps_images || is_checked && !project.tags.is_empty()
@@ -79,7 +79,7 @@ pub(super) fn has_moved_image(project: &Spec, family: &str, current: &Current) -
         .filter(|definition| definition.family() == family);
     let tags = BTreeSet::from_iter(
         job.flat_map(|job| &job.container_definitions)
-            .map(|container| container.image()),
+            .map(ContainerDefinition::image),
     );
 
     project.services.iter().any(|service| {

@@ -367,6 +367,7 @@ mod tests {
     #[test]
     fn a_target_stands_as_its_load_balancers_say_while_it_is_asked() {
         let serving = Target {
+            check: None,
             udp_port: None,
             task: TaskId::new("0123456789abcdef"),
             address: "127.0.0.1".to_owned(),
@@ -377,6 +378,7 @@ mod tests {
             zone: String::new(),
         };
         let draining = Target {
+            check: None,
             draining_until: Some(Timestamp::default()),
             ..serving.clone()
         };

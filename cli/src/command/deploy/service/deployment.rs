@@ -168,6 +168,7 @@ pub(crate) async fn view(connection: &Connection, service: &str) -> Result<Servi
     let request = WatchServiceRequest {
         cluster: connection.cluster.clone(),
         service: Some(service.to_owned()),
+        ..WatchServiceRequest::default()
     };
     let mut views = connection
         .console(async |mut console| {

@@ -1,8 +1,11 @@
 //! The data that format 15 adds, for its fixture.
 
+use std::time::Duration;
+
 use roadstead_core::Command;
-use roadstead_core::id::ClusterName;
+use roadstead_core::id::{ClusterName, DeploymentId};
 use roadstead_core::state::release::{Declarations, ProjectId, ReleaseChange};
+use roadstead_core::state::service::{DeploymentChange, Failure, ServiceUpdate, Terms, Withheld};
 use roadstead_core::state::settings::SettingChange;
 use roadstead_core::state::settings::aws::{AwsChange, JoinGroup};
 use roadstead_core::state::volume::VolumeChange;
@@ -51,5 +54,61 @@ impl World {
         };
         self.must(&change.at(self.now));
         self.must(&VolumeChange::KeepSecret(files, owner, secret).at(self.now));
+        self.add_deployment_with_terms();
+    }
+
+    fn add_deployment_with_terms(&mut self) {
+        let id = self.service(0).id.clone();
+        let update = |deployment| Command::UpdateService {
+            id: id.clone(),
+            update: ServiceUpdate {
+                force_new_deployment: true,
+                terms: Terms {
+                    progress_timeout: Some(Duration::from_secs(90)),
+                    ignores_errors: true,
+                    ..Terms::default()
+                },
+                ..ServiceUpdate::default()
+            },
+            deployment: DeploymentId(deployment),
+            at: self.now,
+        };
+        let change = |deployment, change| Command::ChangeDeployment {
+            service: id.clone(),
+            deployment: DeploymentId(deployment),
+            change,
+            at: self.now,
+        };
+
+        let failures = [
+            Failure::Crashes,
+            Failure::OldImage("429".to_owned()),
+            Failure::Timeout("no progress".to_owned()),
+        ];
+        let commands = Vec::from_iter(failures.into_iter().zip(1500..).flat_map(
+            |(failure, deployment)| {
+                [
+                    update(deployment),
+                    change(
+                        deployment,
+                        DeploymentChange::Withhold(Some(Withheld::Dependencies)),
+                    ),
+                    change(
+                        deployment,
+                        DeploymentChange::Withhold(Some(Withheld::Control)),
+                    ),
+                    change(
+                        deployment,
+                        DeploymentChange::Fail {
+                            failure,
+                            rollback: None,
+                        },
+                    ),
+                ]
+            },
+        ));
+        for command in &commands {
+            self.must(command);
+        }
     }
 }

@@ -1,12 +1,13 @@
 //! Gives `web` two target groups, and simulates user actions and load balancer reports during its deployments.
 
-use roadstead_core::deployment::{BalancerReports, PassInputs, monitor};
+use roadstead_core::deployment::PassInputs;
 use roadstead_core::id::{DeploymentId, TargetGroupName, TaskId};
 use roadstead_core::state::service::comparison::{Comparison, Summary, Verdict};
 use roadstead_core::state::service::{
     AdvancedConfiguration, Counts, Deployment, DeploymentChange, Failure, RolloutConfiguration,
     ServiceUpdate, TrafficAnalysis,
 };
+use roadstead_core::verdict::{BalancerReports, monitor};
 use roadstead_core::weights::Weights;
 use roadstead_core::{Command, Rejection};
 

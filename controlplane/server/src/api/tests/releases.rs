@@ -13,6 +13,7 @@ mod rollbacks;
 mod sealed;
 mod sites;
 mod variables;
+mod verdicts;
 
 use futures_util::future::join_all;
 use roadstead_core::health;

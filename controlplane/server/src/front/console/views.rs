@@ -116,6 +116,7 @@ pub(super) async fn deployments(asked: &ConsoleCall) -> Outcome {
     let request = WatchServiceRequest {
         cluster: named.cluster,
         service: Some(arn::short_name(&named.name).to_owned()),
+        ..WatchServiceRequest::default()
     };
     let mut views = asked
         .tab

@@ -310,7 +310,7 @@ impl Fixture {
         );
     }
 
-    fn report(&self, state: &ClusterState, task: &Task) -> Option<Command> {
+    pub(super) fn report(&self, state: &ClusterState, task: &Task) -> Option<Command> {
         let (at, tag) = (clock::now(), tag(state, task));
         let is_held = tag == "slow" && self.holds_slow_tasks.get();
         let (last_status, health) = match task.last_status {
@@ -349,7 +349,12 @@ impl Fixture {
             health,
             primary_since: None,
             port_bindings: vec![PortBinding {
-                container_port: 80,
+                container_port: state.task_definitions[&task.task_definition]
+                    .content
+                    .containers[0]
+                    .port_mappings
+                    .first()
+                    .map_or(80, |mapping| mapping.container_port),
                 host_port: 40_000,
                 protocol: Protocol::Tcp,
             }],
@@ -380,7 +385,7 @@ impl Fixture {
     }
 }
 
-fn tag<'a>(state: &'a ClusterState, task: &Task) -> &'a str {
+pub(super) fn tag<'a>(state: &'a ClusterState, task: &Task) -> &'a str {
     let image = &state.task_definitions[&task.task_definition]
         .content
         .containers[0]
@@ -389,7 +394,7 @@ fn tag<'a>(state: &'a ClusterState, task: &Task) -> &'a str {
 }
 
 /// Registers the host when it lacks a capability. It sends no heartbeats, so also whenever it counts as disconnected.
-fn registration(state: &ClusterState) -> Option<Command> {
+pub(super) fn registration(state: &ClusterState) -> Option<Command> {
     let required = state
         .task_definitions
         .values()
