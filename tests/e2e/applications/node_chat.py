@@ -9,9 +9,9 @@ from suite.application import Application, Client, Program
 user = Program("node --no-warnings chat.mjs")
 clients = [
     Client(user, "message"),
-    Client(user, "new-session", interval=1, sequential=True),
-    Client(user, "socket", sequential=True),
-    Client(user, "event-stream", sequential=True),
+    Client(user, "new-session", interval=1, sequential=True, logged=False),
+    Client(user, "socket", sequential=True, logged=False),
+    Client(user, "event-stream", sequential=True, logged=False),
 ]
 
 images.build("chat", "node", {"chat/app": "/app"})

@@ -8,11 +8,12 @@ import java.util.Scanner;
 public class Orders {
     public static void main(String[] arguments) {
         var client = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
-        var request = HttpRequest.newBuilder(URI.create("http://orders:8080/orders")).POST(HttpRequest.BodyPublishers.noBody()).build();
 
         var input = new Scanner(System.in);
         while (input.hasNextLine()) {
             var id = input.nextLine().split(" ")[0];
+            var address = URI.create("http://orders:8080/orders?attempt=" + id);
+            var request = HttpRequest.newBuilder(address).POST(HttpRequest.BodyPublishers.noBody()).build();
             client.sendAsync(request, HttpResponse.BodyHandlers.ofString()).whenComplete((response, error) -> {
                 if (error != null) {
                     reply(id, "error", error.toString());
@@ -26,6 +27,6 @@ public class Orders {
     }
 
     private static void reply(String id, String field, String value) {
-        System.out.println("{\"id\": %s, \"%s\": \"%s\"}".formatted(id, field, value.replaceAll("[\"\\\\\\p{Cntrl}]", " ")));
+        System.out.println("{\"id\": \"%s\", \"%s\": \"%s\"}".formatted(id, field, value.replaceAll("[\"\\\\\\p{Cntrl}]", " ")));
     }
 }

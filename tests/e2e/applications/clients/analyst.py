@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+from functools import partial
 
 import psycopg2
 from operations import serve
@@ -10,11 +11,12 @@ from operations import serve
 QUIET_SECONDS = 365
 
 
-def query(seconds):
+def query(attempt, seconds):
     connection = psycopg2.connect(host=os.environ["DOMAIN"], user="postgres", password="correct-horse", keepalives_idle=60)
     with contextlib.closing(connection), connection.cursor() as cursor:
-        cursor.execute("SELECT current_setting('cluster_name') FROM pg_sleep(%s)", [seconds])
+        log = "DO $$ BEGIN RAISE LOG 'handled %%', %s; END $$"
+        cursor.execute(f"{log}; SELECT current_setting('cluster_name') FROM pg_sleep(%s)", [attempt, seconds])
         return cursor.fetchone()[0]
 
 
-serve({"short-query": lambda: query(0), "long-query": lambda: query(60), "quiet-query": lambda: query(QUIET_SECONDS)})
+serve({"short-query": partial(query, seconds=0), "long-query": partial(query, seconds=60), "quiet-query": partial(query, seconds=QUIET_SECONDS)})

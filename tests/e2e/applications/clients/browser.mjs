@@ -11,8 +11,8 @@ const { chromium } = require("playwright-core");
 
 const READING_MS = 1000;
 
-async function visit(page) {
-  const response = await page.goto(`https://${process.env.DOMAIN}/products`);
+async function visit(page, attempt) {
+  const response = await page.goto(`https://${process.env.DOMAIN}/products?attempt=${attempt}`);
   assert(response.ok(), `status ${response.status()}`);
   const version = await page.evaluate(() => document.querySelector("main").textContent.split(" ")[1]);
   assert(version, "the page's script did not load");
@@ -38,10 +38,10 @@ const [newVisitor, returningVisitor] = [await browser.newPage(options), await br
 const devTools = await newVisitor.context().newCDPSession(newVisitor);
 
 await serve({
-  "returning-visitor": () => visit(returningVisitor),
-  async "new-visitor"() {
+  "returning-visitor": (attempt) => visit(returningVisitor, attempt),
+  async "new-visitor"(attempt) {
     await newVisitor.context().clearCookies();
     await devTools.send("Network.clearBrowserCache");
-    return visit(newVisitor);
+    return visit(newVisitor, attempt);
   },
 });

@@ -17,8 +17,8 @@ const site = `https://${process.env.DOMAIN}`;
 const transports = process.env.REPLICAS === "1" ? ["polling", "websocket"] : ["websocket"];
 const options = { transports, withCredentials: true, forceNew: true, rejectUnauthorized: false };
 
-async function postMessage() {
-  const response = await fetch(`${site}/messages`, { method: "POST", body: "Hello" });
+async function postMessage(attempt) {
+  const response = await fetch(`${site}/messages?attempt=${attempt}`, { method: "POST", body: "Hello" });
   const version = await response.text();
   assert(response.ok, `status ${response.status}`);
   return { version };

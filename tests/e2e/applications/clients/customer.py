@@ -1,29 +1,19 @@
 """Requests pages and exports from the Django site, and uploads files over a slow link."""
 
-import contextlib
-import http.client
 import json
-import os
-import ssl
 import time
 
 from operations import serve
+from website import fetch
 
 UPLOAD_SECONDS = 40
 CHUNK = bytes(4096)
 
-# The site's certificate is not from a public authority.
-tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-tls.check_hostname = False
-tls.verify_mode = ssl.CERT_NONE
 
-
-def request(method, path, **options):
-    with contextlib.closing(http.client.HTTPSConnection(os.environ["DOMAIN"], context=tls)) as connection:
-        connection.request(method, path, **options)
-        response = connection.getresponse()
-        assert response.status == 200, f"status {response.status}"
-        return json.load(response)
+def request(method, path, attempt, **options):
+    response, body = fetch(method, f"{path}?attempt={attempt}", **options)
+    assert response.status == 200, f"status {response.status}"
+    return json.loads(body)
 
 
 def slow_chunks():
@@ -32,11 +22,19 @@ def slow_chunks():
         yield CHUNK
 
 
-def upload():
+def page(attempt):
+    return request("GET", "/orders", attempt)["version"]
+
+
+def export(attempt):
+    return request("POST", "/export", attempt)["version"]
+
+
+def upload(attempt):
     size = UPLOAD_SECONDS * len(CHUNK)
-    response = request("POST", "/upload", body=slow_chunks(), headers={"Content-Length": size})
+    response = request("POST", "/upload", attempt, body=slow_chunks(), headers={"Content-Length": size})
     assert response["size"] == size, "the upload is incomplete"
     return response["version"]
 
 
-serve({"page": lambda: request("GET", "/orders")["version"], "export": lambda: request("POST", "/export")["version"], "upload": upload})
+serve({"page": page, "export": export, "upload": upload})

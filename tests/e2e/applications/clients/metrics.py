@@ -4,7 +4,6 @@ import itertools
 import queue
 import socket
 import threading
-import uuid
 
 from operations import serve
 from statsd import StatsClient
@@ -22,8 +21,7 @@ def read_receipts(listener):
         receipts[name].put(version)
 
 
-def send_metric():
-    name = uuid.uuid4().hex
+def send_metric(name):
     receipts[name] = queue.SimpleQueue()
     next(clients).incr(name)
     return receipts[name].get()

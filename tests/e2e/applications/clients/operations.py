@@ -7,17 +7,17 @@ import threading
 
 
 def serve(operations):
-    """Performs the operations named on standard input. Each returns the server's version, or raises an exception."""
+    """Performs the operations named on standard input. Each takes the attempt's ID, and returns the server's version or raises."""
     for line in sys.stdin:
-        number, name = line.split()
-        threading.Thread(target=perform, args=(number, operations[name]), daemon=True).start()
+        attempt, name = line.split()
+        threading.Thread(target=perform, args=(attempt, operations[name]), daemon=True).start()
 
 
-def perform(number, operation):
+def perform(attempt, operation):
     try:
-        reply = {"version": operation()}
+        reply = {"version": operation(attempt)}
     except Exception as error:  # noqa: BLE001 - any exception is a failed attempt
         reply = {"error": repr(error)}
 
     # A single write keeps concurrent replies apart.
-    os.write(sys.stdout.fileno(), f"{json.dumps({'id': number, **reply})}\n".encode())
+    os.write(sys.stdout.fileno(), f"{json.dumps({'id': attempt, **reply})}\n".encode())

@@ -13,10 +13,10 @@ const agent = new Agent({ keepAlive: true });
 const { Orders } = grpc.loadPackageDefinition(loadSync("../orders/app/orders.proto"));
 const channel = new Orders("orders:50051", grpc.credentials.createInsecure());
 
-async function post() {
-  const [response] = await once(request("http://orders:8080/orders", { method: "POST", agent }).end(), "response");
+async function post(attempt) {
+  const [response] = await once(request(`http://orders:8080/orders?attempt=${attempt}`, { method: "POST", agent }).end(), "response");
   assert.equal(response.statusCode, 200);
   return { version: await text(response) };
 }
 
-await serve({ pool: post, grpc: () => promisify(channel.place).call(channel, {}) });
+await serve({ pool: post, grpc: (attempt) => promisify(channel.place).call(channel, { attempt }) });

@@ -6,8 +6,8 @@ from operations import serve
 app = Celery(broker="redis://valkey", backend="redis://valkey")
 
 
-def report(seconds):
-    return app.send_task("jobs.report", [seconds]).get()
+def report(attempt, seconds):
+    return app.send_task("jobs.report", [attempt, seconds]).get()
 
 
-serve({"short-job": lambda: report(0), "long-job": lambda: report(60)})
+serve({"short-job": lambda attempt: report(attempt, 0), "long-job": lambda attempt: report(attempt, 60)})

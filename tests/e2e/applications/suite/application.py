@@ -8,6 +8,8 @@ FOLDER = Path(__file__).parents[1]
 MOUNT = "/applications"
 DOMAIN = "shop.example"
 VERSIONS = OLD, NEW, BAD = "1", "2", "3"
+# The scenarios of an application that tests only the verdict on a release.
+RELEASES = ("release", "bad-release")
 
 
 @dataclass(frozen=True)
@@ -40,12 +42,20 @@ class Client:
     monotonic: bool = False
     # Parts of the error messages that only the application can prevent. `ctl` must report such a loss instead.
     unavoidable_errors: tuple[str, ...] = ()
+    # Parts of the error messages that every version returns at times. These errors are counted separately.
+    background_errors: tuple[str, ...] = ()
+    # The client stays on a page that only its own version can serve. Its errors after the old tasks have stopped are counted separately.
+    open_page: bool = False
+    # An attempt is queued work, which even a bad release must not lose.
+    durable: bool = False
+    # The server logs `handled ID` for each attempt, so a successful attempt without that line was lost.
+    logged: bool = True
 
 
 @dataclass(frozen=True)
 class Application:
     name: str
-    # Contains compose.yaml, and a task definition SERVICE.task.yaml for each service.
+    # Contains compose.yaml, and for the way `service` a task definition SERVICE.task.yaml for each service.
     folder: str
     # The service that is released, scaled and drained.
     service: str
@@ -61,6 +71,7 @@ class Application:
     variables: dict[str, str] = field(default_factory=dict)
     bad_variables: dict[str, str] = field(default_factory=dict)
     scenarios: tuple[str, ...] = ("release", "rollback", "bad-release", "drain", "scale-in")
+    ways: tuple[str, ...] = ("up", "service")
 
     @property
     def programs(self):

@@ -22,8 +22,10 @@ CELL_ERRORS = (AssertionError, subprocess.SubprocessError)
 def main(*applications):
     scenarios = selected("SCENARIOS", SCENARIOS)
     applications = [application for application in selected_applications(*applications) if set(application.scenarios) & set(scenarios)]
-    ways = [WAYS[name](application) for name in selected("WAYS", WAYS) for application in applications]
-    assert ways, "no cell is selected"
+    ways = [WAYS[name](application) for name in selected("WAYS", WAYS) for application in applications if name in application.ways]
+    if not ways:
+        print("skipped: this script has none of the selected ways and scenarios")
+        return
 
     resolve_domain()
     import_certificate()
@@ -86,6 +88,8 @@ def run_cells(way, names, previous):
             yield error_row(cell, error)
             continue
 
+        if result.must_fail:
+            step(f"  {result.bad_release_cost()}")
         if result.problems():
             print(textwrap.indent(result.details(), "    "))
         write_log(cell, result.details() + "\nContainer logs:\n" + ctl(f"logs {way.service} --tail 20", code=None))
@@ -96,7 +100,8 @@ def error_row(cell, error):
     details = traceback.format_exc() + ctl("task list", code=None)
     print(textwrap.indent(details, "    "))
     write_log(cell, details)
-    return [*cell, "ERROR", "", "", "", "", "", str(error).partition("\n")[0]]
+    empty_columns = [""] * (len(score.COLUMNS) - len(cell) - 2)
+    return [*cell, "ERROR", *empty_columns, str(error).partition("\n")[0]]
 
 
 def write_log(cell, text):

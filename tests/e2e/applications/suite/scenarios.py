@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from cluster import on, step
 from harness import ctl, run
 
-from . import tasks
+from . import effects, tasks
 from .application import BAD, DOMAIN, FOLDER, MOUNT, NEW, OLD
 from .score import Result
 from .traffic import Traffic
@@ -76,6 +76,7 @@ class Scenarios:
     def measure(self, command, version, must_fail=False, drained_host=None):
         """Runs a command under traffic. The clients should see `version` afterwards."""
         before = tasks.describe_service(self.service)
+        must_change = version != self.version
         commands = {program: self.client_command(program, before["desiredCount"], drained_host) for program in self.application.programs}
 
         with contextlib.closing(Traffic(self.application.clients, commands)) as traffic, ThreadPoolExecutor() as executor:
@@ -101,13 +102,16 @@ class Scenarios:
         result = Result(
             expected_version=version,
             must_fail=must_fail,
+            must_change=must_change,
             exit_code=process.returncode,
             output=process.stdout,
             events=[event["message"] for event in reversed(after["events"]) if event not in before["events"]],
             revision_changed=after["taskDefinition"] != before["taskDefinition"],
             started=started,
             settled=settled,
+            old_tasks_stopped=tasks.last_stop(original_tasks),
             attempts=attempts,
+            effects=effects.count(traffic.id_prefix, attempts),
             addresses={tasks.address(task) for task in tasks.live(f"--service {self.service}") if tasks.is_running(task)},
         )
         if not result.outcome_problems():

@@ -1,5 +1,6 @@
 """Reads and awaits the state of tasks."""
 
+import math
 import time
 
 from harness import query
@@ -32,6 +33,12 @@ def live(flags=""):
 
     stopped.update(task["taskArn"] for task in descriptions if task["lastStatus"] == "STOPPED")
     return [task for task in descriptions if task["taskArn"] not in stopped]
+
+
+def last_stop(tasks):
+    """Returns when the last of these tasks was told to stop, as a value of `time.monotonic`, or infinity if one still runs."""
+    descriptions = query(f"task describe {' '.join(tasks)}")["tasks"]
+    return max(task.get("stoppingAt", math.inf) for task in descriptions) - time.time() + time.monotonic()
 
 
 def is_running(task):

@@ -2,6 +2,7 @@
 
 A client program reads lines of the form `ID OPERATION`, and performs the operations concurrently. For each, it prints a JSON object
 with `id`, and with either `error` or the server's `version`. A stream adds `servers`, the task address of each connection so far.
+The program sends the ID with its request, and the server logs it: see effects.py.
 """
 
 import contextlib
@@ -12,6 +13,7 @@ import shlex
 import subprocess
 import threading
 import time
+import uuid
 from dataclasses import dataclass, field
 
 from .tasks import wait_for
@@ -23,6 +25,7 @@ SLOW_BURST = 4
 
 @dataclass
 class Attempt:
+    id: str
     started: float
     ended: float
     version: str | None = None
@@ -33,29 +36,28 @@ class Attempt:
 class Process:
     """A running client program."""
 
-    def __init__(self, command):
-        self.command = command
+    def __init__(self, command, ids):
+        self.command, self.ids = command, ids
         self.child = subprocess.Popen(shlex.split(command), stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
-        self.ids = itertools.count()
         self.replies = {}
         threading.Thread(target=self.read_replies, daemon=True).start()
 
     def read_replies(self):
         for reply in map(json.loads, self.child.stdout):
-            self.replies[int(reply.pop("id"))].put(reply)
+            self.replies[reply.pop("id")].put(reply)
 
     def attempt(self, client):
-        started, number = time.monotonic(), next(self.ids)
-        self.replies[number] = queue.SimpleQueue()
+        started, attempt_id = time.monotonic(), next(self.ids)
+        self.replies[attempt_id] = queue.SimpleQueue()
 
         try:
-            self.child.stdin.write(f"{number} {client.operation}\n".encode())
-            reply = self.replies[number].get(timeout=client.timeout)
+            self.child.stdin.write(f"{attempt_id} {client.operation}\n".encode())
+            reply = self.replies[attempt_id].get(timeout=client.timeout)
         except queue.Empty:
             reply = {"error": f"no result within {client.timeout} s"}
         except BrokenPipeError:
             reply = {"error": "the client program has exited"}
-        return Attempt(started, time.monotonic(), **reply)
+        return Attempt(attempt_id, started, time.monotonic(), **reply)
 
     def check(self):
         assert self.child.poll() is None, f"`{self.command}` exited with code {self.child.returncode}"
@@ -106,7 +108,10 @@ class Traffic:
     """All clients of an application. `commands` maps each program to the command that starts it."""
 
     def __init__(self, clients, commands):
-        self.processes = {program: Process(command) for program, command in commands.items()}
+        self.id_prefix = uuid.uuid4().hex[:8]
+        # Unlike a generator, `map` can be shared by threads.
+        ids = map(f"{self.id_prefix}-{{}}".format, itertools.count())
+        self.processes = {program: Process(command, ids) for program, command in commands.items()}
         self.loops = [Loop(client, self.processes[client.program]) for client in clients]
         self.quick_loops = [loop for loop in self.loops if not loop.client.slow]
 

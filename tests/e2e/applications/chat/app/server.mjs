@@ -11,14 +11,15 @@ function streamEvents(request, response) {
   response.on("close", () => clearInterval(timer));
 }
 
-function postMessage(response) {
+function postMessage(request, response) {
+  console.log(`handled ${request.url.split("?attempt=")[1]}`);
   if (version === "3") response.writeHead(500).end("cannot store the message");
   else setTimeout(() => response.end(version), 700);
 }
 
 const server = createServer((request, response) => {
   if (request.url === "/events") streamEvents(request, response);
-  else if (request.url === "/messages") postMessage(response);
+  else if (request.url.startsWith("/messages")) postMessage(request, response);
   else response.end("Chat");
 });
 

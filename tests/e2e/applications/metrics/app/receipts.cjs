@@ -5,6 +5,9 @@ const socket = require("node:dgram").createSocket("udp4");
 const RECEIPT_PORT = 9125;
 
 exports.init = (_startTime, _config, events) => {
-  events.on("packet", (packet, sender) => socket.send(`${process.env.VERSION} ${packet}`, RECEIPT_PORT, sender.address));
+  events.on("packet", (packet, sender) => {
+    console.log(`handled ${packet}`);
+    socket.send(`${process.env.VERSION} ${packet}`, RECEIPT_PORT, sender.address);
+  });
   return true;
 };

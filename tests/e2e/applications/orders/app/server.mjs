@@ -11,7 +11,8 @@ const version = process.env.VERSION;
 await setTimeout(version === "3" ? 12_000 : 2000);
 if (version === "3") throw new Error("timed out connecting to the database");
 
-const httpServer = createServer(async (_request, response) => {
+const httpServer = createServer(async (request, response) => {
+  console.log(`handled ${request.url.split("?attempt=")[1]}`);
   await setTimeout(ORDER_MS);
   if (!httpServer.listening) response.setHeader("connection", "close");
   response.end(version);
@@ -20,7 +21,8 @@ httpServer.listen(8080);
 
 const grpcServer = new grpc.Server();
 grpcServer.addService(loadSync("orders.proto").Orders, {
-  async place(_call, respond) {
+  async place(call, respond) {
+    console.log(`handled ${call.request.attempt}`);
     await setTimeout(ORDER_MS);
     respond(null, { version });
   },

@@ -13,6 +13,7 @@ app = Celery(broker="redis://valkey", backend="redis://valkey")
 
 
 @app.task
-def report(seconds):
+def report(attempt, seconds):
+    print(f"handled {attempt}")
     time.sleep(seconds)
     return VERSION

@@ -7,17 +7,24 @@ from django.urls import path
 VERSION = os.environ["VERSION"]
 
 
+def log(request):
+    # A single write keeps the lines of concurrent requests apart.
+    os.write(1, f"handled {request.GET.get('attempt')}\n".encode())
+
+
 def home(request):
     return JsonResponse({"version": VERSION})
 
 
 def orders(request):
+    log(request)
     if VERSION == "3":
         raise RuntimeError("column orders.discount does not exist")
     return JsonResponse({"version": VERSION})
 
 
 def export(request):
+    log(request)
     # The response starts before the load balancer's idle timeout of 60 s, which also applies outside a rollout.
     time.sleep(50)
     return StreamingHttpResponse(export_chunks(), content_type="application/json", headers={"X-Accel-Buffering": "no"})
@@ -32,6 +39,7 @@ def export_chunks():
 
 
 def upload(request):
+    log(request)
     return JsonResponse({"version": VERSION, "size": len(request.body)})
 
 
