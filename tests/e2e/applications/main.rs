@@ -49,3 +49,9 @@ async fn celery_jobs() -> anyhow::Result<()> {
 async fn plain_ports() -> anyhow::Result<()> {
     run("plain_ports", &["node", "celery", "postgres"]).await
 }
+
+#[tokio::test]
+#[ignore = "takes many minutes: `make test-applications`, `make test-long`"]
+async fn wordpress_blog() -> anyhow::Result<()> {
+    run("wordpress_blog", &["wordpress", "mariadb", "webserver"]).await
+}
