@@ -36,7 +36,7 @@ for version in 1 2 3; do
     [ -d "$root/app/node_modules" ] || mv "$root/app/$version/node_modules" "$root/app"
     rm -rf "${root:?}/app/$version/node_modules"
 
-    images+=("storefront:$version" '{"Cmd": ["node", "server.js"], "WorkingDir": "/app/'$version'", "ExposedPorts": {"3000/tcp": {}},
+    images+=("storefront:$version" '{"Cmd": ["node", "server.js"], "WorkingDir": "/app/'"$version"'", "ExposedPorts": {"3000/tcp": {}},
         "Env": ["PATH=/opt/node/bin:/usr/bin:/bin", "HOSTNAME=0.0.0.0", "NEXT_TELEMETRY_DISABLED=1"]}')
 done
 

@@ -55,3 +55,9 @@ async fn plain_ports() -> anyhow::Result<()> {
 async fn wordpress_blog() -> anyhow::Result<()> {
     run("wordpress_blog", &["wordpress", "mariadb", "webserver"]).await
 }
+
+#[tokio::test]
+#[ignore = "takes many minutes: `make test-applications`, `make test-long`"]
+async fn next_site() -> anyhow::Result<()> {
+    run("next_site", &["nextjs"]).await
+}
