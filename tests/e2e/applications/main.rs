@@ -61,3 +61,9 @@ async fn wordpress_blog() -> anyhow::Result<()> {
 async fn next_site() -> anyhow::Result<()> {
     run("next_site", &["nextjs"]).await
 }
+
+#[tokio::test]
+#[ignore = "takes many minutes: `make test-applications`, `make test-long`"]
+async fn fastapi_links() -> anyhow::Result<()> {
+    run("fastapi_links", &["fastapi"]).await
+}
