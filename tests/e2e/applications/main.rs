@@ -67,3 +67,15 @@ async fn next_site() -> anyhow::Result<()> {
 async fn fastapi_links() -> anyhow::Result<()> {
     run("fastapi_links", &["fastapi"]).await
 }
+
+#[tokio::test]
+#[ignore = "takes many minutes: `make test-applications`, `make test-long`"]
+async fn rabbitmq_broker() -> anyhow::Result<()> {
+    run("rabbitmq_broker", &["rabbitmq", "queues"]).await
+}
+
+#[tokio::test]
+#[ignore = "takes many minutes: `make test-applications`, `make test-long`"]
+async fn rq_jobs() -> anyhow::Result<()> {
+    run("rq_jobs", &["queues", "redis"]).await
+}
