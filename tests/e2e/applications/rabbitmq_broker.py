@@ -1,12 +1,12 @@
 """RabbitMQ with a publisher and a worker. The broker is the released service, and stores its queues under its host name.
 
 Each confirmed job must run once, and a backlog that was queued before the release must be complete after it. The bad release has an
-invalid setting, and exits at the start.
+invalid setting, and exits at the start. Releases change only the configuration, because a broker's newer image may have converted its
+data, and is therefore not rolled back.
 """
 
-from harness import ROOT
 from suite import images, runner
-from suite.application import BAD, RELEASES, VERSIONS, Application, Client, Program
+from suite.application import RELEASES, Application, Client, Program
 
 publisher = Program("python3 -B publisher.py", image="queues:1")
 clients = [
@@ -15,11 +15,6 @@ clients = [
     Client(publisher, "backlog", interval=3600, timeout=300, slow=True, logged=False, durable=True),
 ]
 
-for version in VERSIONS:
-    watermark = "60%" if version == BAD else "0.6"
-    settings = f"cluster_name = v{version}\nloopback_users = none\nvm_memory_high_watermark.relative = {watermark}\n"
-    (ROOT / f"rabbitmq-{version}.conf").write_text(settings)
-
-images.build("broker", "rabbitmq", {f"{ROOT}/rabbitmq-{{version}}.conf": "/etc/rabbitmq/rabbitmq.conf"})
+images.load("rabbitmq")
 images.build("invoices", "queues", {"invoices/app": "/app"})
 runner.main(Application("rabbitmq", "invoices", "broker", clients, replicas=1, scenarios=RELEASES, ways=("up",)))

@@ -1,7 +1,9 @@
 services:
   broker:
-    image: broker:${VERSION}
-    volumes: [data:/var/lib/rabbitmq]
+    image: rabbitmq:3
+    volumes:
+      - ./config/${VERSION}.conf:/etc/rabbitmq/rabbitmq.conf:ro
+      - data:/var/lib/rabbitmq
     restart: always
   worker:
     image: invoices:1
