@@ -238,7 +238,9 @@ pub(crate) async fn watch_until(
         Format::Table if std::io::stdout().is_terminal() => {
             Display::Live(Box::new(live::Screen::new(options.verbose)))
         }
-        Format::Table => Display::Lines(lines::Lines::new(options.verbose).brief(options.is_brief)),
+        Format::Table => Display::Lines(Box::new(
+            lines::Lines::new(options.verbose).brief(options.is_brief),
+        )),
     };
     let mut receipt = Receipt::nothing(rollout, None);
     let watch = watch::until_the_end(

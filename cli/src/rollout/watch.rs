@@ -30,7 +30,7 @@ pub(crate) enum Display {
     /// A terminal.
     Live(Box<Screen>),
     /// A pipe.
-    Lines(Lines),
+    Lines(Box<Lines>),
     /// No progress output, only the receipt.
     Silent,
 }

@@ -41,7 +41,7 @@ fn addition_in_15(command: &Command) -> Option<&'static str> {
             .then_some("the cluster of an Auto Scaling group"),
         Command::UpdateService { update, .. } => {
             let keeps_images = !update.rolls_back && !update.images.is_empty();
-            (keeps_images || !update.terms.is_default())
+            (keeps_images || update.progress_timeout.is_some() || update.ignores_errors)
                 .then_some("a deployment's own digests, timeout or overruled verdict")
         }
         Command::ChangeDeployment { change, .. } => matches!(

@@ -14,6 +14,7 @@ use crate::fitness::passes_checks;
 use crate::id::{DeploymentId, TargetGroupName, TaskId};
 use crate::resources::Protocol;
 use crate::state::ClusterState;
+use crate::state::keys::SitePart;
 use crate::state::service::{GroupCheck, Service};
 use crate::state::target_group::TargetGroup;
 use crate::state::task::{DesiredStatus, LastStatus, Task};
@@ -136,10 +137,7 @@ pub fn of_group(state: &ClusterState, group: &Arc<TargetGroup>) -> GroupTargets 
         entry.paused_until = entry.paused_until.max(service.paused_until);
         entry.targets.extend(targets_of(state, service, name));
 
-        for backend in state
-            .siblings(service)
-            .filter(|other| other.deployments.len() > 1)
-        {
+        for backend in state.siblings(service, SitePart::Deploying) {
             entry.is_watched |= backend.fails_on_errors();
             entry.paused_until = entry.paused_until.max(hold_for(state, backend, service));
         }

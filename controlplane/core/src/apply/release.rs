@@ -239,6 +239,23 @@ impl ClusterState {
                     _ => Status::Failed,
                 };
                 release.finish(status, at);
+                self.end_moves(release);
+            }
+        }
+    }
+
+    /// The routes have arrived, so a service that has only one version left needs only its own target groups.
+    fn end_moves(&mut self, release: &Release) {
+        for name in release.services.keys() {
+            let service = self.services.get_mut(&release.id.service(name));
+            if let Some(service) = service.filter(|service| {
+                service.deployments.len() == 1 && !service.primary().terms.moved_routes.is_empty()
+            }) {
+                Arc::make_mut(service).deployments[0]
+                    .terms
+                    .moved_routes
+                    .clear();
+                self.routing_version = self.version;
             }
         }
     }

@@ -11,7 +11,7 @@ use crate::fitness::passes_checks;
 use crate::state::keys::ServiceKey;
 use crate::state::service::comparison::{Comparison, Verdict};
 use crate::state::service::{Deployment, Failure, RolloutState, Service, Withheld};
-use crate::state::task::{LastStatus, Task};
+use crate::state::task::{Container, LastStatus, Task};
 use crate::{ClusterState, Timestamp, stopping, wording};
 
 /// How long the old tasks stay after a browser has last loaded a script from them, and at most.
@@ -134,39 +134,35 @@ fn needs_baseline(state: &ClusterState, service: &Service, now: Timestamp) -> bo
         && service.min_ready().is_some()
         && now.distance(service.primary().created_at) < BASELINE_WAIT
         && state
-            .siblings(service)
+            .fronts_of(service)
             .chain([service])
             .any(has_plain_ports)
 }
 
-/// Returns the error of a pull after which a host has started its cached image, if the new tasks therefore run only the old images.
+/// Returns the error of a pull after which a host has started its cached image, if a new task therefore runs only the old images.
 pub(crate) fn old_image<'a>(state: &'a ClusterState, service: &Service) -> Option<&'a str> {
-    let deployment = service
-        .replacement()
-        .filter(|own| !own.terms.ignores_errors && service.spec.has_safe_defaults())?;
-    let source = service
-        .deployments
-        .iter()
-        .find(|older| Some(older.id) == deployment.source)?;
-    if !state.settings.has_safe_defaults
-        || deployment
+    let deployment = state
+        .guarded_deployment(service)
+        .filter(|own| !own.terms.ignores_errors)?;
+    let source = service.find_deployment(deployment.source?)?;
+    let is_old = |container: &Container| {
+        source
             .images
             .iter()
-            .any(|image| !source.images.contains(image))
-    {
-        return None;
-    }
+            .any(|image| Some(&image.digest) == container.image_digest.as_ref())
+    };
 
-    let tasks = state
-        .live_tasks_of(&service.id)
-        .filter(|task| service.is_primary(task));
-    let mut containers = tasks.flat_map(|task| &task.containers);
-    containers.find_map(|container| {
-        container
-            .reason
-            .as_ref()?
-            .strip_prefix(wording::CACHED_IMAGE_WARNING)
-    })
+    let tasks = state.live_tasks_of(&service.id);
+    let unchanged =
+        tasks.filter(|task| service.is_primary(task) && task.containers.iter().all(is_old));
+    unchanged
+        .flat_map(|task| &task.containers)
+        .find_map(|container| {
+            container
+                .reason
+                .as_ref()?
+                .strip_prefix(wording::CACHED_IMAGE_WARNING)
+        })
 }
 
 /// Judges the errors of the service and of its site.

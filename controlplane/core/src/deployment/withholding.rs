@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::evidence::{Evidence, SETTLING_TIME};
 use super::trial::Outcome;
 use super::waits;
+use crate::state::keys::SitePart;
 use crate::state::service::{DeploymentChange, Service, Stage, Withheld};
 use crate::{ClusterState, Command, Timestamp};
 
@@ -44,7 +45,7 @@ fn reason(
         primary.request_id.is_some() && other.primary().request_id == primary.request_id
     };
     if state
-        .siblings(service)
+        .siblings(service, SitePart::Deploying)
         .any(|other| is_same_change(other) && is_starting(state, other, now))
     {
         return Some(Withheld::Dependencies);
@@ -68,7 +69,7 @@ fn reason(
 }
 
 /// A service that fails, lacks room or waits for a user delays no other, because they could wait for each other.
-fn is_starting(state: &ClusterState, service: &Service, now: Timestamp) -> bool {
+pub(crate) fn is_starting(state: &ClusterState, service: &Service, now: Timestamp) -> bool {
     service.deployment_in_progress().is_some_and(|deployment| {
         let is_under_way = deployment.failed_at.is_none()
             && service.problem.is_none()

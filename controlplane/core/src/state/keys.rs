@@ -6,7 +6,7 @@ use super::document::project;
 use super::load_balancer::{Condition, Listener, LoadBalancer};
 use super::release::{Release, ReleaseId, Status};
 use super::secret::Secret;
-use super::service::{Service, ServiceStatus};
+use super::service::{RolloutState, Service, ServiceStatus};
 use super::table::Row;
 use super::task_definition::TaskDefinition;
 use crate::Timestamp;
@@ -34,11 +34,21 @@ pub enum ServiceKey {
     /// Only a total: the number of active services in a cluster.
     ActiveIn(ClusterName),
     Project(String),
-    Stack(String),
+    /// The tag of its project or stack.
+    Site((String, String), SitePart),
     /// Of any of its deployments.
     TargetGroup(TargetGroupName),
     /// The revision of its specification or of a deployment, or a target for rollbacks.
     Revision(TaskDefinitionId),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum SitePart {
+    Any,
+    /// It has target groups.
+    Front,
+    /// Its newest deployment is in progress.
+    Deploying,
 }
 
 impl Row for Service {
@@ -73,7 +83,22 @@ impl Row for Service {
                 .map(ServiceKey::FailedAt),
         );
         keys.extend(project::owner(self).map(|name| ServiceKey::Project(name.to_owned())));
-        keys.extend(self.stack().map(|name| ServiceKey::Stack(name.to_owned())));
+        if let Some(site) = self.site() {
+            let is_deploying = self
+                .deployments
+                .front()
+                .is_some_and(|primary| primary.rollout_state == RolloutState::InProgress);
+            let parts = flags([
+                (true, SitePart::Any),
+                (!spec.load_balancers.is_empty(), SitePart::Front),
+                (is_deploying, SitePart::Deploying),
+            ]);
+            keys.extend(
+                parts
+                    .into_iter()
+                    .map(|part| ServiceKey::Site(site.clone(), part)),
+            );
+        }
         keys.extend(
             self.all_target_groups()
                 .into_iter()

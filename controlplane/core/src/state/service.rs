@@ -180,6 +180,10 @@ impl ServiceSpec {
 }
 
 /// A partial service update. `None` leaves a field unchanged.
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "the fields are a stored format"
+)]
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct ServiceUpdate {
     pub task_definition: Option<TaskDefinitionId>,
@@ -218,8 +222,11 @@ pub struct ServiceUpdate {
     /// These are removed before the other fields are applied.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unset: Vec<OptionalSetting>,
-    #[serde(default, skip_serializing_if = "Terms::is_default")]
-    pub terms: Terms,
+    /// These two are [`Terms`] of the new deployment.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub progress_timeout: Option<Duration>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ignores_errors: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request_id: Option<String>,
 }
@@ -531,6 +538,15 @@ impl Deployment {
 }
 
 impl ClusterState {
+    /// Returns the deployment in progress, if the service's settings let the leader fail it for crashes, an old image or a timeout.
+    pub(crate) fn guarded_deployment<'a>(&self, service: &'a Service) -> Option<&'a Deployment> {
+        let breaker = service.spec.deployment_configuration.circuit_breaker;
+        let is_safe = self.settings.has_safe_defaults && service.spec.has_safe_defaults();
+        service
+            .replacement()
+            .filter(|_| is_safe && breaker.is_some_and(|breaker| breaker.enable))
+    }
+
     /// Returns the service.
     ///
     /// # Errors

@@ -1,7 +1,9 @@
 //! Decides whether the crashes of a deployment's tasks are its own fault.
 
 use crate::deployment::crashes::{self, Crash, MAX_OBSERVATION, WATCH_TIME};
+use crate::deployment::withholding::is_starting;
 use crate::fitness::passes_checks;
+use crate::state::keys::SitePart;
 use crate::state::service::Service;
 use crate::{ClusterState, Timestamp};
 
@@ -54,7 +56,7 @@ fn judged<'a>(state: &'a ClusterState, service: &'a Service) -> Vec<Crash<'a>> {
 /// Returns since when each sibling has had a healthy task. Those that fail themselves excuse nothing.
 fn siblings_serve_since(state: &ClusterState, service: &Service, now: Timestamp) -> Timestamp {
     let sound = state
-        .siblings(service)
+        .siblings(service, SitePart::Any)
         .filter(|other| other.primary().failed_at < Some(service.primary().created_at));
     let times = sound.filter_map(|other| {
         let healthy = state
@@ -63,7 +65,7 @@ fn siblings_serve_since(state: &ClusterState, service: &Service, now: Timestamp)
         let since = healthy
             .filter_map(|task| task.healthy_since.or(task.running_since))
             .min();
-        since.or(other.deployment_in_progress().map(|_| now))
+        since.or(is_starting(state, other, now).then_some(now))
     });
     times.fold(Timestamp::default(), Timestamp::max)
 }

@@ -138,15 +138,7 @@ pub(super) fn fault_to_record(
     evidence: &Evidence,
     now: Timestamp,
 ) -> Option<Failure> {
-    let has_breaker = service
-        .spec
-        .deployment_configuration
-        .circuit_breaker
-        .is_some_and(|breaker| breaker.enable);
-    let is_safe =
-        has_breaker && service.spec.has_safe_defaults() && state.settings.has_safe_defaults;
-    let deployment = service.replacement().filter(|_| is_safe)?;
-
+    let deployment = state.guarded_deployment(service)?;
     let change = Change {
         service: &service.id,
         deployment: Some(deployment.id),

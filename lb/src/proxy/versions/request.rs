@@ -6,6 +6,8 @@ use crate::counts::trial::{ClientId, Route};
 use crate::routing::RequestAttributes;
 use crate::upstream::X_FORWARDED_FOR;
 
+/// That of `webmanifest`.
+const MAX_EXTENSION_LENGTH: usize = 11;
 const SCRIPTS: [&str; 2] = ["js", "mjs"];
 /// These name a page or a program, and not a file that a page loads.
 const PAGES: [&str; 9] = [
@@ -20,7 +22,9 @@ fn header<'a>(request: &RequestAttributes<'a>, name: impl AsHeaderName) -> Optio
 
 fn extension<'a>(request: &RequestAttributes<'a>) -> Option<&'a str> {
     let (_, name) = request.path.rsplit_once('/')?;
-    Some(name.rsplit_once('.')?.1)
+    let (_, extension) = name.rsplit_once('.')?;
+    // A signed token has dots too.
+    (extension.len() <= MAX_EXTENSION_LENGTH).then_some(extension)
 }
 
 /// Crawlers and uptime monitors call themselves `compatible`.

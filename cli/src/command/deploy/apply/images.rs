@@ -1,4 +1,4 @@
-//! Asks hosts for the digests of a Compose project's tags, and for the volumes that the images declare. Only the hosts have the registry
+//! Asks hosts for the digests of a project's tags, and for the volumes that a Compose project's images declare. Only the hosts have the registry
 //! settings and the imported images.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,6 +49,10 @@ pub(super) async fn inspect_all(
         if let Ok(inspection) = inspection {
             project.tags.extend(tag_digest(image, inspection)?);
         }
+    }
+
+    if !project.is_compose {
+        return Ok(());
     }
 
     let mut deployed = Vec::new();
@@ -153,7 +157,12 @@ async fn hosts_by_image(
                 .flat_map(|workload| &workload.container_instances)
                 .map(String::as_str),
         );
-        for container in &definition.container_definitions {
+        // Only a task gets its repository's credentials.
+        for container in definition
+            .container_definitions
+            .iter()
+            .filter(|container| container.repository_credentials.is_none())
+        {
             by_image
                 .entry(container.image().to_owned())
                 .or_insert_with(|| connected.clone())

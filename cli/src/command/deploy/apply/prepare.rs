@@ -133,8 +133,10 @@ pub(super) async fn project(
         promotion.adopt_commit(source)?;
         promotion.replace_images(&mut project)?;
     }
-    if project.is_compose {
+    if project.is_compose || project.is_up {
         Box::pin(images::inspect_all(&connection, &mut project)).await?;
+    }
+    if project.is_compose {
         Box::pin(colocation::pin(
             &connection,
             &mut project,

@@ -196,19 +196,19 @@ fn everything_is_made_where_nothing_is() {
 
 #[test]
 fn a_change_tells_its_fields_and_pruning_takes_what_is_the_projects_own() {
-    expect![[r"
+    expect![[r#"
         register   task definition web
                      containerDefinitions.web.image: web:1 → web:2
-        change     target group web
-                     healthCheckPath: / → /health
         create     rule shop:80:10
         change     service web
                      desiredCount: 1 → 2
                      taskDefinition: web:1 → web:2
+        change     target group web
+                     healthCheckPath: / → /health
         delete     rule shop:80:20
         delete     service old
         delete     listener shop:8080
-        2 other resources are unchanged"]]
+        2 other resources are unchanged"#]]
     .assert_eq(&lines(&plan(&project(SHOP), &found(), true)));
     let kept = lines(&plan(&project(SHOP), &found(), false));
     assert!(!kept.contains("delete"), "{kept}");

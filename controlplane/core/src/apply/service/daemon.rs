@@ -38,7 +38,10 @@ impl ClusterState {
                 definition.is_some_and(|definition| definition.shared_volumes().next().is_some()),
                 "a shared volume, which is on one instance only; give the volume a host sourcePath",
             ),
-            (spec.rollout.min_ready_seconds > Some(0), "minReadySeconds"),
+            (
+                !self.settings.has_safe_defaults && spec.rollout.min_ready_seconds > Some(0),
+                "minReadySeconds",
+            ),
             (
                 settings
                     .placement_constraints

@@ -63,6 +63,9 @@ impl ClusterState {
             self.record_drain_event(&id, draining, at);
         }
         self.with_service(&id, |service| service.steady = false);
+        if self.settings.has_safe_defaults {
+            self.note_split_changed(&id);
+        }
     }
 
     /// Records target registration events for a task that has become RUNNING.

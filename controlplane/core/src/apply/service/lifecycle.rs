@@ -307,8 +307,9 @@ impl ClusterState {
                 request_id: update.request_id,
                 images: update.images,
                 terms: Terms {
-                    dependents: service.primary().terms.dependents.clone(),
-                    ..update.terms
+                    progress_timeout: update.progress_timeout,
+                    ignores_errors: update.ignores_errors,
+                    ..service.primary().terms.clone()
                 },
                 ..service.next_deployment(deployment, before.desired_count, at)
             };

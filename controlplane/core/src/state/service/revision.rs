@@ -9,7 +9,7 @@ use super::{Deployment, Service, ServiceLoadBalancer, ServiceSpec, ServiceStatus
 use crate::id::{ServiceName, TargetGroupName};
 use crate::state::ClusterState;
 use crate::state::document::{project, stack};
-use crate::state::keys::ServiceKey;
+use crate::state::keys::{ServiceKey, SitePart};
 use crate::state::target_group::{TargetGroupSpec, TargetHealthCheck};
 use crate::state::task::Task;
 
@@ -57,7 +57,7 @@ pub struct Terms {
     pub ignores_errors: bool,
     /// The services that declare a dependency on this one, directly or not.
     pub dependents: BTreeSet<ServiceName>,
-    /// Pairs of target groups between which a route moves. While both versions run, a task in one group serves the other too.
+    /// Pairs of target groups between which a route moves. Until the release ends, a task in one group serves the other too.
     pub moved_routes: Vec<[TargetGroupName; 2]>,
 }
 
@@ -103,13 +103,10 @@ impl Service {
             .iter()
             .map(move |balancer| (balancer.group(is_alternate), balancer));
 
-        let moves = self
-            .primary()
-            .terms
-            .moved_routes
+        let directions = self
+            .moved_routes()
             .iter()
-            .filter(|_| self.deployments.len() > 1);
-        let directions = moves.flat_map(|[one, other]| [(one, other), (other, one)]);
+            .flat_map(|[one, other]| [(one, other), (other, one)]);
         own.chain(directions.filter_map(move |(from, to)| {
             let find = |group: &TargetGroupName| {
                 balancers
@@ -118,6 +115,16 @@ impl Service {
             };
             Some((to, find(from).filter(|_| find(to).is_none())?))
         }))
+    }
+
+    /// A rollback can complete before its release has moved the route back.
+    fn moved_routes(&self) -> &[[TargetGroupName; 2]] {
+        match self.deployments.front() {
+            Some(primary) if self.deployments.len() > 1 || primary.rolls_back => {
+                &primary.terms.moved_routes
+            }
+            Some(_) | None => &[],
+        }
     }
 
     pub fn target_groups_of<'a>(
@@ -137,7 +144,11 @@ impl Service {
         let older = routings
             .flat_map(|routing| &routing.load_balancers)
             .flat_map(ServiceLoadBalancer::target_groups);
-        self.spec.target_groups().chain(older).collect()
+        self.spec
+            .target_groups()
+            .chain(older)
+            .chain(self.moved_routes().iter().flatten())
+            .collect()
     }
 
     /// Returns the routing with which a revision has last completed a deployment.
@@ -155,10 +166,10 @@ impl Service {
         .as_deref()
     }
 
-    pub(crate) fn stack(&self) -> Option<&str> {
-        let mut tags = self.spec.settings.tags.iter();
-        tags.find(|(key, _)| key == stack::TAG)
-            .map(|(_, name)| name.as_str())
+    /// Returns the tag of its project or stack.
+    pub(crate) fn site(&self) -> Option<&(String, String)> {
+        let find = |name| self.spec.settings.tags.iter().find(|(key, _)| key == name);
+        find(project::TAG).or_else(|| find(stack::TAG))
     }
 }
 
@@ -178,10 +189,15 @@ impl ClusterState {
         }
     }
 
-    /// Returns the other services of the same project or stack.
-    pub fn siblings<'a>(&'a self, service: &'a Service) -> impl Iterator<Item = &'a Service> {
-        let project = project::owner(service).map(|name| ServiceKey::Project(name.to_owned()));
-        let key = project.or_else(|| Some(ServiceKey::Stack(service.stack()?.to_owned())));
+    /// Returns the other services of the same project or stack that have this part in it.
+    pub(crate) fn siblings<'a>(
+        &'a self,
+        service: &'a Service,
+        part: SitePart,
+    ) -> impl Iterator<Item = &'a Service> {
+        let key = service
+            .site()
+            .map(|site| ServiceKey::Site(site.clone(), part));
         let all = key.into_iter().flat_map(|key| self.services.find(key));
         all.map(AsRef::as_ref).filter(|other: &&Service| {
             other.id.cluster == service.id.cluster
@@ -190,10 +206,12 @@ impl ClusterState {
         })
     }
 
-    /// Returns the siblings that serve a site.
-    pub fn fronts_of<'a>(&'a self, service: &'a Service) -> impl Iterator<Item = &'a Service> {
-        self.siblings(service)
-            .filter(|other| !other.spec.load_balancers.is_empty())
+    /// Returns the siblings that have routes.
+    pub(crate) fn fronts_of<'a>(
+        &'a self,
+        service: &'a Service,
+    ) -> impl Iterator<Item = &'a Service> {
+        self.siblings(service, SitePart::Front)
     }
 
     #[must_use]

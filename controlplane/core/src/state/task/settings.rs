@@ -98,6 +98,10 @@ impl Command {
             release.request_id = Some(id.to_owned());
         } else if let Self::Authored { command, .. } = self {
             command.set_request_id(id);
+        } else if let Self::Atomic(commands) = self {
+            for command in commands {
+                command.set_request_id(id);
+            }
         }
         for task in self.new_tasks_mut() {
             task.settings.request_id = Some(id.to_owned());

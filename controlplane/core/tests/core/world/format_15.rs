@@ -5,7 +5,7 @@ use std::time::Duration;
 use roadstead_core::Command;
 use roadstead_core::id::{ClusterName, DeploymentId};
 use roadstead_core::state::release::{Declarations, ProjectId, ReleaseChange};
-use roadstead_core::state::service::{DeploymentChange, Failure, ServiceUpdate, Terms, Withheld};
+use roadstead_core::state::service::{DeploymentChange, Failure, ServiceUpdate, Withheld};
 use roadstead_core::state::settings::SettingChange;
 use roadstead_core::state::settings::aws::{AwsChange, JoinGroup};
 use roadstead_core::state::volume::VolumeChange;
@@ -59,15 +59,24 @@ impl World {
 
     fn add_deployment_with_terms(&mut self) {
         let id = self.service(0).id.clone();
+        let mut active = self
+            .state
+            .task_definitions
+            .values()
+            .filter(|revision| revision.active());
+        let family = &self.service(0).spec.task_definition.family;
+        let revision = active
+            .find(|revision| revision.id.family == *family)
+            .expect("an active revision")
+            .id
+            .clone();
         let update = |deployment| Command::UpdateService {
             id: id.clone(),
             update: ServiceUpdate {
                 force_new_deployment: true,
-                terms: Terms {
-                    progress_timeout: Some(Duration::from_secs(90)),
-                    ignores_errors: true,
-                    ..Terms::default()
-                },
+                task_definition: Some(revision.clone()),
+                progress_timeout: Some(Duration::from_secs(90)),
+                ignores_errors: true,
                 ..ServiceUpdate::default()
             },
             deployment: DeploymentId(deployment),

@@ -2,7 +2,7 @@
 
 use roadstead_core::Rejection;
 use roadstead_core::id::TaskDefinitionId;
-use roadstead_core::state::service::{OptionalSetting, ServiceSpec, ServiceUpdate, Terms};
+use roadstead_core::state::service::{OptionalSetting, ServiceSpec, ServiceUpdate};
 use roadstead_core::state::task_definition::TaskDefinition;
 use roadstead_proto::ecs;
 
@@ -71,17 +71,12 @@ pub(crate) fn update_from_request(
         rolls_back: request.rollback(),
         keeps_tasks: request.rollback() && !request.force_new_deployment(),
         images: Vec::new(),
-        terms: Terms {
-            progress_timeout: request
-                .progress_timeout_ms
-                .map(|milliseconds| {
-                    u64::try_from(milliseconds).map(std::time::Duration::from_millis)
-                })
-                .transpose()
-                .map_err(|_| Rejection::invalid("progressTimeoutMs cannot be negative."))?,
-            ignores_errors: request.ignore_errors(),
-            ..Terms::default()
-        },
+        progress_timeout: request
+            .progress_timeout_ms
+            .map(|milliseconds| u64::try_from(milliseconds).map(std::time::Duration::from_millis))
+            .transpose()
+            .map_err(|_| Rejection::invalid("progressTimeoutMs cannot be negative."))?,
+        ignores_errors: request.ignore_errors(),
         unset: request
             .unset
             .iter()

@@ -40,6 +40,10 @@ pub(super) async fn create(
     spec.settings
         .execute_command
         .get_or_insert(api.context.dialect.enables_exec());
+    // `ctl` adds this default, which a server of the last release rejects for a daemon.
+    spec.rollout
+        .min_ready_seconds
+        .take_if(|_| spec.settings.is_daemon() && !state.settings.has_safe_defaults);
     let connect = request.service_connect_configuration.as_ref();
     spec.settings.service_connect = discovery::service_connect(&state, &cluster, connect)?;
     spec.settings.registries =
@@ -127,6 +131,10 @@ pub(in crate::api) async fn update(
             .unwrap_or(&service.spec.task_definition);
         update.images = state.images_to_keep(service, revision);
     }
+    // Beside a server of the last release, only the client's watch has this timeout.
+    update
+        .progress_timeout
+        .take_if(|_| !state.settings.has_safe_defaults);
     let connect = request.service_connect_configuration.as_ref();
     update.settings.service_connect = discovery::service_connect(&state, &id.cluster, connect)?;
     update.settings.registries = discovery::registries(&state, &request.service_registries)?;

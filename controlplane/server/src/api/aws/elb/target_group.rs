@@ -118,6 +118,14 @@ async fn changed(
     let state = if commands.is_empty() {
         api.change(decide).await?
     } else {
+        for update in &commands {
+            if let Command::UpdateService { id, .. } = update {
+                api.require(
+                    "ecs:UpdateService",
+                    &serde_json::json!({"cluster": id.cluster, "service": id.service}),
+                )?;
+            }
+        }
         commands.push(command);
         api.write_all(commands).await?
     };
@@ -151,6 +159,10 @@ fn trials_of_check(state: &ClusterState, command: &Command) -> Vec<Command> {
         };
         service.status == ServiceStatus::Active
             && service.spec.has_safe_defaults()
+            && state
+                .task_definitions
+                .get(&service.spec.task_definition)
+                .is_some_and(|revision| revision.active())
             && service.spec.target_groups().any(|own| own == name)
             && state.live_tasks_of(&service.id).any(is_serving)
     });

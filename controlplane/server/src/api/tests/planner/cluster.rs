@@ -115,6 +115,10 @@ impl Cluster {
             .changes
             .iter()
             .filter(|change| change.action() != "keep")
+            // A new health check deploys a service without changing its settings.
+            .filter(
+                |change| !matches!(&change.differences[..], [only] if only.path() == "deployment"),
+            )
             .filter_map(|change| match change.kind() {
                 "task definition" | "files" | "secret" | "job" => None,
                 "scalable target" | "scaling policy" | "scaling alarm" | "scheduled action" => {

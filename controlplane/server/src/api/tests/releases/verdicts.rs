@@ -204,7 +204,13 @@ impl Site<'_> {
     }
 
     async fn release(&self, version: Version) -> bool {
-        self.fixture.submit(self.file(version)).await.unwrap();
+        let request_id = crate::id::request();
+        crate::trace::resume(
+            Some(&request_id),
+            Box::pin(self.fixture.submit(self.file(version))),
+        )
+        .await
+        .unwrap();
         let status = |state: &ClusterState| {
             Some(
                 state
