@@ -122,9 +122,17 @@ fn undo<'a>(state: &ClusterState, releases: &[&'a Release], is_automatic: bool) 
                 .filter(|previous| returns && downgrade::is_shared(state, previous, current))?;
             Some((*other, previous))
         }));
+        let mut earlier_images = own
+            .iter()
+            .flat_map(|step| &step.deployment)
+            .take(1)
+            .flat_map(|plan| &plan.previous_images);
+        let has_other_digest =
+            earlier_images.any(|image| !service.primary().images.contains(image));
         let is_downgrade = !heirs.is_empty()
             && heirs.iter().all(|(_, previous)| {
-                downgrade::is_downgrade(state, service, previous, &applications)
+                (*previous != current || has_other_digest)
+                    && downgrade::is_downgrade(state, service, previous, &applications)
             });
         let has_run = || {
             let mut revisions = deployed(own).chain([current]);

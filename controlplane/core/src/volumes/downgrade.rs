@@ -39,7 +39,7 @@ pub(crate) fn is_unsafe(
         .filter(|task| task.stop_code != Some(StopCode::TaskFailedToStart))
         .max_by_key(|task| task.created_at);
     let applications = application_images(state, &state.releases_of(&id.cluster, project));
-    (last.is_none_or(|task| task.task_definition != *previous)
+    (last.is_none_or(|task| task.task_definition != *previous || service.is_primary(task))
         || follows_job(state, service, current))
         && is_downgrade(state, service, previous, &applications)
 }
@@ -90,15 +90,22 @@ pub(crate) fn is_downgrade(
 ) -> bool {
     let current = &service.spec.task_definition;
     // A tag such as `latest` may have moved.
-    let has_moved = previous != current
-        && service.rollback_images(previous).iter().any(|earlier| {
-            let mut resolved = service.primary().images.iter();
-            resolved.any(|image| {
-                (&image.container, &image.architecture)
-                    == (&earlier.container, &earlier.architecture)
-                    && image != earlier
-            })
-        });
+    let source = service
+        .primary()
+        .source
+        .and_then(|id| service.find_deployment(id));
+    let digests = match source.filter(|_| previous == current && state.settings.has_safe_defaults) {
+        Some(source) => &source.images,
+        None if previous == current => &[][..],
+        None => service.rollback_images(previous),
+    };
+    let has_moved = digests.iter().any(|earlier| {
+        let mut resolved = service.primary().images.iter();
+        resolved.any(|image| {
+            (&image.container, &image.architecture) == (&earlier.container, &earlier.architecture)
+                && image != earlier
+        })
+    });
     let earlier = images(state, previous);
     database_images(state, current, applications).any(|image| has_moved || !earlier.contains(image))
 }
@@ -127,7 +134,17 @@ fn is_web_application(state: &ClusterState, service: &Service) -> bool {
         .iter()
         .all(|image| is_built(state, image));
     let shares_data = service.spec.desired_count > 1 && !definition.content.has_replica_volumes();
-    serves_web && (is_own || shares_data || definition.content.written_data().is_empty())
+    let data = definition.content.written_data();
+
+    // No web server reads a database's files, but nginx serves those of PHP-FPM.
+    let fronts = state
+        .fronts_of(service)
+        .filter(|front| state.serves_http(front));
+    let mut definitions =
+        fronts.filter_map(|front| state.task_definitions.get(&front.spec.task_definition));
+    let is_served = !data.is_empty()
+        && definitions.any(|front| data.is_subset(&front.content.shared_volumes().collect()));
+    is_served || serves_web && (is_own || shares_data || data.is_empty())
 }
 
 fn is_built(state: &ClusterState, image: &str) -> bool {

@@ -1,15 +1,21 @@
 //! Corrects a plan by the result of its dry run, so that it prints the changes that happen.
 
-use roadstead_core::state::release::Verb;
+use roadstead_core::state::release::{Kind, Verb};
 
 use super::Change;
+use super::deployment::new_check;
 use super::merge::digest;
 use crate::live::Description;
 use crate::{Action, Current, difference, fields};
 
 /// The API fills in defaults and respells values, so only its result shows whether a request changes anything.
 pub fn confirm(changes: &mut [Change], before: &Current, after: &Current) {
-    for change in changes {
+    // A service needs no deployment for a health check that turns out to be the same. The check comes after the service.
+    let mut same_checks = Vec::new();
+    for change in changes.iter_mut().rev() {
+        change
+            .undescribed
+            .retain(|cause| !same_checks.contains(cause));
         let [old, new] =
             [before, after].map(|state| Description::find(state, change.kind, &change.name));
         let Some(new) = new else { continue };
@@ -30,6 +36,7 @@ pub fn confirm(changes: &mut [Change], before: &Current, after: &Current) {
         let changed = fields::changed(&old.values(), &values);
         if changed.is_empty() && change.undescribed.is_empty() {
             change.action = Action::Keep;
+            same_checks.extend((change.kind == Kind::TargetGroup).then(|| new_check(&change.name)));
         }
 
         // Entries are compared by position, so both sides need one order.

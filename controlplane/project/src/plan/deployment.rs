@@ -92,8 +92,22 @@ pub(super) fn has_moved_image(project: &Spec, family: &str, current: &Current) -
     })
 }
 
+/// Returns a difference for each of a service's target groups that gets another health check.
+pub(super) fn new_checks(file: &CreateServiceRequest, routes: &[Change]) -> Vec<Difference> {
+    let groups = routes.iter().filter(|change| changes_check(change, file));
+    groups.map(|group| new_check(&group.name)).collect()
+}
+
+pub(super) fn new_check(group: &str) -> Difference {
+    Difference {
+        path: "deployment".to_owned(),
+        from: None,
+        to: Some(format!("new, for the health check of {group}")),
+    }
+}
+
 /// Returns whether a change gives one of a service's target groups a check that its tasks might not pass.
-pub(super) fn changes_check(change: &Change, file: &CreateServiceRequest) -> bool {
+fn changes_check(change: &Change, file: &CreateServiceRequest) -> bool {
     let Action::ModifyTargetGroup(request) = &change.action else {
         return false;
     };

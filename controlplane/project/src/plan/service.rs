@@ -88,13 +88,11 @@ pub(super) fn plan(
         .deployments
         .first()
         .is_some_and(|primary| primary.rollout_state() == "FAILED");
-    let moved_images = deployment::moved_images(project, file, current);
-    let has_new_check = routes
-        .iter()
-        .any(|change| deployment::changes_check(change, file));
-    let is_forced =
-        (has_failed || has_new_check || !moved_images.is_empty() || project.policy.always_deploys)
-            && merge.desired.task_definition == live.task_definition;
+    let is_repeated = has_failed || project.policy.always_deploys;
+    let mut causes = deployment::moved_images(project, file, current);
+    causes.extend(deployment::new_checks(file, routes));
+    let is_forced = (is_repeated || !causes.is_empty())
+        && merge.desired.task_definition == live.task_definition;
     request.force_new_deployment = is_forced.then_some(true);
     request.keep_images = deployment::keeps_images(project, file).then_some(true);
 
@@ -104,12 +102,12 @@ pub(super) fn plan(
         revision::returning_differences(file.task_definition(), live.task_definition(), current);
     if is_forced && !matches!(change.action, Action::Impossible(_)) {
         change.action = action;
-        change.undescribed.extend(moved_images);
-        change.undescribed.push(Difference {
+        change.undescribed.extend(causes);
+        change.undescribed.extend(is_repeated.then(|| Difference {
             path: "deployment".to_owned(),
             from: has_failed.then(|| "failed".to_owned()),
             to: Some("new".to_owned()),
-        });
+        }));
     }
     change
 }

@@ -182,9 +182,6 @@ impl ClusterState {
             .task_definition
             .as_ref()
             .filter(|_| update.rolls_back);
-        let restored = returns_to
-            .and_then(|revision| service.last_routing_of(revision))
-            .cloned();
         let load_balancers = update.load_balancers.unwrap_or_else(|| match returns_to {
             Some(revision) => routing::with_ports_of(service, revision),
             None => before.load_balancers.clone(),
@@ -264,9 +261,6 @@ impl ClusterState {
             }
             self.pin_routing(id, &spec.load_balancers);
             self.with_service(id, |service| service.archive(at));
-            if let Some(routing) = &restored {
-                self.restore_checks(routing);
-            }
         }
         let service = self
             .services

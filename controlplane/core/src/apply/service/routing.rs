@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::id::{ServiceId, TaskDefinitionId};
 use crate::state::ClusterState;
-use crate::state::service::{GroupCheck, Routing, Service, ServiceLoadBalancer};
+use crate::state::service::{Routing, Service, ServiceLoadBalancer};
 
 impl ClusterState {
     /// Gives the existing deployments their own routing, before a new one begins with `next`.
@@ -32,19 +32,10 @@ impl ClusterState {
         });
     }
 
-    /// Restores the health checks of the groups that no other service uses.
     pub(super) fn restore_checks(&mut self, routing: &Routing) {
-        for (name, earlier) in &routing.checks {
-            let is_shared = self.services_of_group(name).nth(1).is_some();
-            let group = self.target_groups.get_mut(name);
-            if let Some(group) = group.filter(|group| {
-                !is_shared && !earlier.is_equivalent(&GroupCheck::from_group(&group.spec))
-            }) {
-                let spec = &mut Arc::make_mut(group).spec;
-                spec.health_check = earlier.check.clone();
-                spec.declared.health_check_port = earlier.port;
-                self.note_routes_changed();
-            }
+        for (name, spec) in self.groups_with_checks_of(routing) {
+            Arc::make_mut(&mut self.target_groups[&name]).spec = spec;
+            self.note_routes_changed();
         }
     }
 }

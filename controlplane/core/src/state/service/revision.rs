@@ -152,10 +152,8 @@ impl Service {
     }
 
     /// Returns the routing with which a revision has last completed a deployment.
-    pub(crate) fn last_routing_of(
-        &self,
-        revision: &crate::id::TaskDefinitionId,
-    ) -> Option<&Routing> {
+    #[must_use]
+    pub fn last_routing_of(&self, revision: &crate::id::TaskDefinitionId) -> Option<&Routing> {
         let mut past = self.history.iter().map(|past| &past.deployment);
         past.find(|deployment| {
             deployment.task_definition == *revision
@@ -187,6 +185,25 @@ impl ClusterState {
             load_balancers: spec.load_balancers.clone(),
             checks: checks.collect(),
         }
+    }
+
+    /// Returns the settings that give target groups their earlier health checks back. A group that another service uses keeps its check.
+    #[must_use]
+    pub fn groups_with_checks_of(
+        &self,
+        routing: &Routing,
+    ) -> Vec<(TargetGroupName, TargetGroupSpec)> {
+        let unshared = routing
+            .checks
+            .iter()
+            .filter(|(name, _)| self.services_of_group(name).nth(1).is_none());
+        Vec::from_iter(unshared.filter_map(|(name, earlier)| {
+            let mut spec = self.target_groups.get(name)?.spec.clone();
+            let has_changed = !earlier.is_equivalent(&GroupCheck::from_group(&spec));
+            spec.health_check = earlier.check.clone();
+            spec.declared.health_check_port = earlier.port;
+            has_changed.then(|| (name.clone(), spec))
+        }))
     }
 
     /// Returns the other services of the same project or stack that have this part in it.

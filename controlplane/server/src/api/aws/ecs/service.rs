@@ -168,13 +168,32 @@ pub(in crate::api) async fn update(
         volume::check(&state, &request.volume_configurations, definition)?;
     }
     hook_url::seal(api, &mut update.rollout, Some(&service.spec.rollout)).await?;
-    let command = Command::UpdateService {
+
+    // A release and a stack know which health checks they have changed, and restore only those.
+    let restores_checks =
+        update.rolls_back && !api.context.is_planned && api.context.stack.is_none();
+    let routing = service
+        .last_routing_of(revision)
+        .filter(|_| restores_checks);
+    let groups = routing
+        .map(|routing| state.groups_with_checks_of(routing))
+        .unwrap_or_default();
+    let mut commands = vec![Command::UpdateService {
         id: id.clone(),
         update,
         deployment: id::deployment(),
         at: clock::now(),
-    };
-    let state = api.write(command).await?;
+    }];
+    commands.extend(
+        groups
+            .into_iter()
+            .map(|(name, spec)| Command::ModifyTargetGroup {
+                name,
+                spec,
+                before: None,
+            }),
+    );
+    let state = api.write_all(commands).await?;
     Ok(UpdateServiceResponse {
         service: found(api, &state, &id).await,
     })

@@ -272,3 +272,74 @@ async fn a_rollback_moves_a_restricted_port_only_to_one_with_the_same_restrictio
         assert_eq!(ports, [if is_same { 80 } else { 81 }]);
     }
 }
+
+/// A release of the image `app:moving`, whose tag has this digest now.
+fn with_digest(file: File, digit: u8) -> File {
+    let digest = format!("sha256:{digit:064}");
+    file.set(
+        "/spec/tags",
+        serde_json::json!([{"image": "app:moving", "digest": digest}]),
+    )
+}
+
+fn digest_of_web(fixture: &Fixture) -> u8 {
+    let state = fixture.server.api.newest();
+    let web = state.services.values().next().unwrap();
+    web.primary().images[0].digest["sha256:".len()..]
+        .parse()
+        .unwrap()
+}
+
+#[tokio::test]
+async fn a_moved_tag_is_a_release_that_repeats_its_job_and_can_be_undone() {
+    let file = File::new("web=app:moving").job("app:moving");
+    let fixture = Fixture::with(with_digest(file.clone(), 1)).await;
+    fixture
+        .until(|state| state.settings.has_safe_defaults)
+        .await;
+    assert_eq!(
+        fixture
+            .submit(with_digest(file.clone(), 1))
+            .await
+            .unwrap()
+            .release,
+        None
+    );
+
+    fixture.release(with_digest(file, 2), "SUCCEEDED").await;
+    assert_eq!(
+        (digest_of_web(&fixture), fixture.tasks_of("migrate")),
+        (2, 2)
+    );
+
+    let restart =
+        serde_json::json!({"service": "web", "forceNewDeployment": true, "keepImages": true});
+    fixture
+        .server
+        .native("UpdateService", &restart)
+        .await
+        .unwrap();
+    assert_eq!(digest_of_web(&fixture), 2);
+
+    fixture.release(File::rollback(None), "SUCCEEDED").await;
+    assert_eq!(digest_of_web(&fixture), 1);
+}
+
+#[tokio::test]
+async fn a_database_keeps_the_image_of_its_moved_tag() {
+    let file = File::new("web=app:moving").volume();
+    let fixture = Fixture::with(with_digest(file.clone(), 1)).await;
+    fixture
+        .until(|state| state.settings.has_safe_defaults)
+        .await;
+    fixture.release(with_digest(file, 2), "SUCCEEDED").await;
+
+    let plan = fixture.submit(File::rollback(None)).await.unwrap();
+    assert!(
+        plan.remarks
+            .iter()
+            .any(|remark| remark.contains("web is not rolled back")),
+        "{plan:?}"
+    );
+    assert_eq!(digest_of_web(&fixture), 2);
+}
