@@ -40,10 +40,19 @@ need_tool() {
     tools+=("$1@$2")
 }
 
-# need_module MODULE@VERSION WHY: a module for Node.js, in target/javascript. Its version runs on the Node.js of Debian 12.
+# Debian's Node.js is too old, so this script cannot install it.
+need_node() {
+    local required installed
+    required=$(cat "$here/../.node-version")
+    installed=$(node --version 2>/dev/null) || installed=none
+    [[ $installed =~ ^v([0-9]+) ]] && [ "${BASH_REMATCH[1]}" -ge "$required" ] && return
+    fail "the tests and linters need Node.js $required or later, but the path has $installed" "install it from https://nodejs.org"
+}
+
+# need_module MODULE@VERSION WHY: a module for Node.js, in target/javascript.
 need_module() {
-    [ ! -d "$javascript/node_modules/${1%@*}" ] || return 0
-    [ ${#modules[@]} -gt 0 ] || need_command npm npm "installs modules for Node.js"
+    need_node
+    ! grep --quiet --no-messages --fixed-strings "\"${1%@*}\": \"${1##*@}\"" "$javascript/package.json" || return 0
     echo "missing: $1 ($2)"
     modules+=("$1")
 }
@@ -51,16 +60,16 @@ need_module() {
 need_target() { [ -d "$("${RUSTC:-rustc}" --print target-libdir --target "$1")" ] || rustup target add "$1"; }
 
 need_cdk() {
-    need_module aws-cdk@2.1149.0 "deploys stacks"
-    need_module aws-cdk-lib@2.278.0 "describes them"
+    need_module aws-cdk@2.1152.0 "deploys stacks"
+    need_module aws-cdk-lib@2.280.0 "describes them"
     need_module constructs@10.8.1 "CDK's base library"
 }
 
 need_browser() {
     need_command chromium chromium "shows the console"
     need_package fonts-inter "the type in its pictures"
-    need_module playwright-core@1.56.1 "drives Chromium"
-    need_module axe-core@4.14.1 "checks that everybody can use the console"
+    need_module playwright-core@1.66.1 "drives Chromium"
+    need_module axe-core@4.14.2 "checks that everybody can use the console"
 }
 
 # need_program COMMAND PACKAGE WHY: a program that Debian 12 lacks, on the path or from conda-forge in target/conda.
@@ -181,10 +190,9 @@ for_mode() {
             need_command nginx nginx-light "servers of others, which must read requests as the load balancer does"
             need_command apache2 apache2-bin "the second of them"
             need_command gunicorn gunicorn "the third"
-            need_command node nodejs "the fourth"
-            need_command haproxy haproxy "the fifth"
+            need_command haproxy haproxy "the fourth"
             need_package python3-websockets "WebSockets of others, which must pass through the load balancer"
-            need_package node-ws "the second of them"
+            need_module ws@8.23.4 "the second of them"
             need_command slowhttptest slowhttptest "attacks the load balancer with slow clients"
             need_command testssl testssl.sh "looks for weaknesses of its TLS"
             need_command valgrind valgrind "counts the instructions of a request"
@@ -223,13 +231,12 @@ for_mode() {
             need_command git git "extracts the source of earlier releases"
             need_command /usr/bin/aws awscli "the AWS CLI 2, which must run services"
             need_command promtool prometheus "Prometheus, whose answers to queries ours must equal"
-            need_command node nodejs "runs AWS's SDK for JavaScript"
-            need_module "@aws-sdk/client-ecs@3.901.0" "which must run services too"
-            need_module "@aws-sdk/client-sts@3.901.0" "and say who it is"
+            need_module "@aws-sdk/client-ecs@3.1196.0" "AWS's SDK for JavaScript, which must run services too"
+            need_module "@aws-sdk/client-sts@3.1200.0" "and say who it is"
             need_cdk
-            need_module oidc-provider@8.8.1 "an identity provider for ctl login"
+            need_module oidc-provider@9.17.0 "an identity provider for ctl login"
             need_command firefox-esr firefox-esr "a second browser for the console"
-            need_module puppeteer-core@24.10.0 "drives Firefox"
+            need_module puppeteer-core@26.3.0 "drives Firefox"
             need_command mkfs.btrfs btrfs-progs "makes a second kind of disk that has reflinks"
             need_command keepalived keepalived "moves an address between load balancers"
             need_program minio minio-server "a bucket that verifies session tokens"
@@ -249,9 +256,9 @@ for_mode() {
         applications)
             command -v micromamba >/dev/null || fail "the Node.js image is built from conda-forge's package" "put micromamba on the path"
             need_program valkey-server valkey-server=9.1.0 "Celery's broker"
-            need_module vite@6.4.6 "builds a site with hashed assets"
+            need_module vite@8.4.6 "builds a site with hashed assets"
             need_module socket.io-client@4.8.4 "opens chat sessions"
-            need_module eventsource@3.0.7 "reads event streams as a browser does"
+            need_module eventsource@5.1.9 "reads event streams as a browser does"
             need_library psycopg2 psycopg2-binary==2.9.10 "runs long queries"
             ;;
         aarch64)
@@ -300,12 +307,12 @@ for_mode() {
             need_command mypy mypy "checks the types of the recipes' scripts"
             need_command shellcheck shellcheck "checks the scripts"
             need_module prettier@3.10.3 "checks the formatting of the console"
-            need_module eslint@9.39.5 "lints the console"
-            need_module @eslint/js@9.39.5 "ESLint's recommended rules"
-            need_module globals@16.5.0 "lists the globals of browsers for ESLint"
-            need_module typescript@5.9.3 "checks the console's JSDoc types"
-            need_module @types/node@18.19.130 "types for the browser tests"
-            need_module playwright-core@1.56.1 "types for the browser tests"
+            need_module eslint@10.17.0 "lints the console"
+            need_module @eslint/js@10.0.1 "ESLint's recommended rules"
+            need_module globals@17.16.0 "lists the globals of browsers for ESLint"
+            need_module typescript@7.1.2 "checks the console's JSDoc types"
+            need_module @types/node@26.6.13 "types for the browser tests"
+            need_module playwright-core@1.66.1 "types for the browser tests"
             [ "${VAGRANT-}" = no ] || need_command vagrant vagrant "checks vagrant/Vagrantfile; it runs no machine"
             ;;
         bench)

@@ -139,7 +139,7 @@ async fn answer(
     request: Request<Incoming>,
     shared: &Shared,
 ) -> Result<Response<impl Body<Data = Bytes, Error = Infallible> + use<>>, Infallible> {
-    let path = Some(request.uri().path()).filter(|_| request.method() == Method::GET);
+    let path = (request.method() == Method::GET).then(|| request.uri().path());
     let (status, text) = match path {
         Some(METRICS) => match page::write(shared) {
             Ok(text) => (StatusCode::OK, text),

@@ -18,8 +18,9 @@ use std::fmt;
 use std::io;
 use std::sync::Arc;
 
+use roadstead_client::crypto;
 use roadstead_proto::lb;
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::server::danger::ClientCertVerifier;
@@ -130,7 +131,7 @@ struct Authority {
 /// Returns a provider that prefers the cheapest cipher suites, since all are strong. Clients without hardware AES would
 /// be faster with ChaCha20, but are still fast enough.
 fn provider() -> CryptoProvider {
-    let mut provider = ring::default_provider();
+    let mut provider = crypto::provider();
     let is_cheapest = |suite: &SupportedCipherSuite| {
         let name = suite.suite().as_str().unwrap_or_default();
         name.contains("AES_128_GCM")
@@ -234,7 +235,7 @@ impl Keyring {
         }
         let authority = Authority {
             verifier: self.client_verifier(&listener.client_authority)?,
-            tickets: ring::Ticketer::new().ok(),
+            tickets: rustls::crypto::ring::Ticketer::new().ok(),
         };
         self.authorities.insert(key, authority.clone());
         Ok(authority)

@@ -43,7 +43,7 @@ impl WaitQueue {
     /// Joins the queue and returns the number of earlier waiters, or `None` if `max` requests are already queued.
     pub(crate) fn enter(self: &Arc<Self>, max: usize) -> Option<(Waiter, usize)> {
         let step = |waiting| (waiting < max).then_some(waiting + 1);
-        let entered = self.waiting.fetch_update(SeqCst, SeqCst, step);
+        let entered = self.waiting.try_update(SeqCst, SeqCst, step);
         let room = Arc::clone(self);
         entered.ok().map(|before| (Waiter { room }, before))
     }

@@ -1,7 +1,6 @@
 //! WebSockets of two independent libraries pass through the load balancer: `websockets` (Python) and `ws` (Node.js), each as client and as
 //! server.
 
-use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
@@ -18,15 +17,15 @@ type Peer = (&'static str, &'static str);
 
 const PYTHON: &str = "/usr/bin/python3";
 const NODE: &str = "node";
-const PYTHON_SERVER: Peer = (PYTHON, include_str!("websockets/server.py"));
-const PYTHON_CLIENT: Peer = (PYTHON, include_str!("websockets/client.py"));
-const NODE_SERVER: Peer = (NODE, include_str!("websockets/server.js"));
-const NODE_CLIENT: Peer = (NODE, include_str!("websockets/client.js"));
+const PYTHON_SERVER: Peer = (PYTHON, "server.py");
+const PYTHON_CLIENT: Peer = (PYTHON, "client.py");
+const NODE_SERVER: Peer = (NODE, "server.js");
+const NODE_CLIENT: Peer = (NODE, "client.js");
 
-fn script(folder: &Path, name: &str, (_, text): Peer) -> anyhow::Result<std::path::PathBuf> {
-    let file = folder.join(name);
-    fs::write(&file, text)?;
-    Ok(file)
+fn script((_, name): Peer) -> std::path::PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("e2e/websockets")
+        .join(name)
 }
 
 /// The client sends text and binary messages of many sizes, pings, and closes with a custom code. The server echoes
@@ -35,15 +34,12 @@ async fn talk(server: Peer, client: Peer) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let folder = folder.path();
     let (target, port) = (free_port()?, free_port()?);
-    let arguments = [
-        script(folder, "server", server)?.into_os_string(),
-        target.to_string().into(),
-    ];
+    let arguments = [script(server).into_os_string(), target.to_string().into()];
     let log = folder.join("server.log");
     let mut origin = Process::start("server", Path::new(server.0), arguments, log)?;
     front::listening(&mut origin, target).await?;
     let _front = front::start(folder, port, &front::table(port, target), &[]).await?;
-    let file = script(folder, "client", client)?;
+    let file = script(client);
     let mut command = Command::new(client.0);
     command.arg(file).arg(port.to_string()).kill_on_drop(true);
     let output = timeout(DEADLINE, command.output()).await??;

@@ -15,12 +15,12 @@ online() { ${ROADSTEAD_HOST_NETWORK:+nsenter "--net=$ROADSTEAD_HOST_NETWORK"} "$
 
 "$here/unpack.sh" "$root" busybox-static libc6
 chroot "$root" /bin/busybox --install -s /bin
-online micromamba create --quiet --yes --prefix "$root/opt/node" --channel conda-forge nodejs=22.13.0
+online micromamba create --quiet --yes --prefix "$root/opt/node" --channel conda-forge nodejs=26.10.0
 rm -rf "${root:?}"/opt/node/{conda-meta,include,share,lib/node_modules,lib/*.a}
 
 cp -r "$here/nextjs" "$work/source"
 online npm install --loglevel error --no-audit --no-fund --no-save --ignore-scripts --prefix "$work/source" \
-    next@15.5.31 react@19.1.10 react-dom@19.1.10
+    next@16.5.3 react@19.3.1 react-dom@19.3.1
 
 images=()
 mkdir "$root/app"
@@ -28,7 +28,7 @@ for version in 1 2 3; do
     # The cache holds the key from which action IDs are derived. Without it, each build has its own IDs, as in a Dockerfile build.
     rm -rf "${work:?}/source/.next"
     unshare --net env --chdir "$work/source" HOME="$work" NEXT_TELEMETRY_DISABLED=1 NEXT_PUBLIC_VERSION=$version \
-        "$root/opt/node/bin/node" node_modules/next/dist/bin/next build --no-lint >&2
+        "$root/opt/node/bin/node" node_modules/next/dist/bin/next build >&2
     mv "$work/source/.next/standalone" "$root/app/$version"
     mv "$work/source/.next/static" "$root/app/$version/.next/static"
 

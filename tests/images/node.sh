@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds the image node:22 from conda-forge's Node.js, with socket.io, gRPC and statsd in /node_modules.
+# Builds the image node:26 from conda-forge's Node.js, with socket.io, gRPC and statsd in /node_modules.
 set -euo pipefail
 
 [ $# -eq 1 ] || { echo "usage: $0 FILE.tar" >&2; exit 2; }
@@ -13,9 +13,9 @@ online() { ${ROADSTEAD_HOST_NETWORK:+nsenter "--net=$ROADSTEAD_HOST_NETWORK"} "$
 
 "$here/unpack.sh" "$root" busybox-static libc6
 chroot "$root" /bin/busybox --install -s /bin
-online micromamba create --quiet --yes --prefix "$root/opt/node" --channel conda-forge nodejs=22.13.0
+online micromamba create --quiet --yes --prefix "$root/opt/node" --channel conda-forge nodejs=26.10.0
 rm -rf "${root:?}"/opt/node/{conda-meta,include,share,lib/node_modules,lib/*.a}
 online npm install --loglevel error --no-audit --no-fund --no-save --ignore-scripts --omit optional --prefix "$root" \
     socket.io@4.8.4 @grpc/grpc-js@1.14.7 @grpc/proto-loader@0.8.1 statsd@0.9.0
 
-"$here/save.sh" "$root" "$1" node:22 '{"Env": ["PATH=/opt/node/bin:/usr/bin:/bin"]}'
+"$here/save.sh" "$root" "$1" node:26 '{"Env": ["PATH=/opt/node/bin:/usr/bin:/bin"]}'

@@ -81,10 +81,7 @@ impl Registry {
     /// # Errors
     /// Fails if the registry rejects the push.
     pub async fn push(&self, image: &Image) -> anyhow::Result<String> {
-        // An error means that another test in this process already installed the provider.
-        rustls::crypto::ring::default_provider()
-            .install_default()
-            .ok();
+        roadstead_client::crypto::install();
         let client = Client::new(ClientConfig {
             protocol: ClientProtocol::Http,
             ..ClientConfig::default()

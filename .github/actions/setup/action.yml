@@ -22,6 +22,11 @@ runs:
         shared-key: ${{ inputs.cache }}
 
     - if: inputs.cache != ''
+      uses: actions/setup-node@v6
+      with:
+        node-version-file: .node-version
+
+    - if: inputs.cache != ''
       uses: mamba-org/setup-micromamba@v2
       with:
         init-shell: none

@@ -23,7 +23,6 @@ pub const OLD_FILE: &str = "log.1";
 pub const MAX_LOG_SIZE: u64 = 2 * writer::MAX_FILE_BYTES;
 
 /// Runs `PROGRAM container-logger DIRECTORY`. Without arguments it does nothing, which proves that the host can execute it.
-#[must_use]
 pub fn main() -> ExitCode {
     let directory = std::env::args_os().nth(2);
     if let Some(Err(error)) = directory.map(|directory| container_logger(directory.as_ref())) {

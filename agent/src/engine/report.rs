@@ -88,7 +88,7 @@ fn observed_container(task: &Task, index: usize) -> ObservedContainer {
         .warning
         .as_ref()
         .filter(|_| container.phase == Phase::Running);
-    let status = Some(&container.status).filter(|_| container.phase == Phase::Running);
+    let status = (container.phase == Phase::Running).then_some(&container.status);
     let warnings = [
         (
             "CheckWarning",

@@ -7,7 +7,7 @@ use std::os::fd::AsRawFd;
 
 use futures_util::{StreamExt, TryStreamExt};
 use ipnet::Ipv4Net;
-use netlink_sys::protocols::NETLINK_ROUTE;
+use nix::libc::NETLINK_ROUTE;
 use rtnetlink::packet_route::address::{AddressAttribute, AddressMessage};
 use rtnetlink::packet_route::link::{InfoData, InfoVeth, LinkAttribute, LinkMessage};
 use rtnetlink::{
@@ -58,7 +58,7 @@ pub(super) fn failed(operation: &'static str) -> impl FnOnce(Error) -> NetworkEr
 }
 
 pub(super) fn has_errno(error: &Error, errno: nix::errno::Errno) -> bool {
-    matches!(error, Error::NetlinkError(message) if message.raw_code() == -(errno as i32))
+    matches!(error, Error::NetlinkError(message) if message.code == -(errno as i32))
 }
 
 impl Links {
@@ -92,12 +92,11 @@ impl Links {
         let index = self.existing(name).await?;
         self.handle
             .address()
-            .add(index, subnet.gateway().into(), subnet.prefix())
-            .replace()
+            .replace_ip(index, subnet.gateway().into(), subnet.prefix())
             .execute()
             .await
             .map_err(failed("give the bridge its address"))?;
-        let addresses = self.handle.address().get().set_link_index_filter(index);
+        let addresses = self.handle.address().dump().match_ifindex(index);
         let subnets = addresses
             .execute()
             .try_filter_map(|address| ready(Ok(subnet_of(&address))));
@@ -159,16 +158,15 @@ impl Links {
         address: Ipv4Addr,
         peer: Ipv4Net,
     ) -> Result<(), NetworkError> {
-        let mut request = self
-            .handle
-            .address()
-            .add(index, address.into(), peer.prefix_len());
+        let mut request =
+            self.handle
+                .address()
+                .replace_ip(index, address.into(), peer.prefix_len());
         request.message_mut().attributes = vec![
             AddressAttribute::Local(address.into()),
             AddressAttribute::Address(peer.addr().into()),
         ];
         request
-            .replace()
             .execute()
             .await
             .map_err(failed("give an interface its address"))
@@ -181,7 +179,7 @@ impl Links {
 
     /// Sets an interface up, with this MTU.
     pub(super) async fn raise(&self, index: u32, mtu: u32) -> Result<(), NetworkError> {
-        let up = LinkUnspec::new_with_index(index).mtu(mtu).up().build();
+        let up = LinkUnspec::new_with_ifindex(index).mtu(mtu).up().build();
         self.handle
             .link()
             .set(up)
@@ -252,7 +250,7 @@ impl Links {
 }
 
 async fn find(handle: &Handle, name: &str) -> Result<Option<LinkMessage>, NetworkError> {
-    let mut links = handle.link().get().match_name(name).execute().boxed();
+    let mut links = handle.link().dump().match_name(name).execute().boxed();
     match links.try_next().await {
         Err(error) if has_errno(&error, nix::errno::Errno::ENODEV) => Ok(None),
         other => other.map_err(failed("look up an interface")),
@@ -274,11 +272,11 @@ fn pair(
         .name(CONTAINER_END)
         .mtu(mtu)
         .address(hardware_address(address))
-        .append_extra_attribute(LinkAttribute::NetNsFd(namespace.file.as_raw_fd()))
+        .setns_by_fd(namespace.file.as_raw_fd())
         .build();
     LinkMessageBuilder::<LinkVeth>::new(host_end, CONTAINER_END)
         .mtu(mtu)
-        .set_info_data(InfoData::Veth(InfoVeth::Peer(peer)))
+        .set_info_data(InfoData::Veth(vec![InfoVeth::Peer(peer)]))
         .up()
 }
 
@@ -306,11 +304,11 @@ async fn configure(
     loopback.map_err(failed("bring up the loopback interface"))?;
     let index = existing(inside, CONTAINER_END).await?;
     // A separate step, because a veth interface cannot be brought up before it is linked to its peer.
-    let up = LinkUnspec::new_with_index(index).up().build();
+    let up = LinkUnspec::new_with_ifindex(index).up().build();
     let up = inside.link().set(up).execute().await;
     up.map_err(failed("raise a container's interface"))?;
     for address in addresses {
-        let added = inside.address().add(index, (*address).into(), prefix);
+        let added = inside.address().add_ip(index, (*address).into(), prefix);
         added
             .execute()
             .await

@@ -15,8 +15,8 @@ pub(super) const HEADER: usize = 16;
 /// The `nfgenmsg` that starts a netfilter message about IPv4.
 pub(super) const IPV4: [u8; 4] = [2, 0, 0, 0];
 
-pub(super) fn connect(protocol: isize) -> io::Result<Socket> {
-    let mut socket = Socket::new(protocol)?;
+pub(super) fn connect(protocol: i32) -> io::Result<Socket> {
+    let socket = Socket::new(protocol)?;
     socket.bind_auto()?;
     socket.connect(&SocketAddr::new(0, 0))?;
     Ok(socket)

@@ -7,8 +7,8 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
-use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 use nix::libc::ENOENT;
+use nix::libc::NETLINK_SOCK_DIAG;
 
 use super::namespace;
 use super::netlink::{self, ACK, DUMP, HEADER, ask, message};

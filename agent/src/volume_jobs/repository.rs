@@ -39,8 +39,7 @@ pub(super) fn backend<'a>(
     let backend: Box<dyn Backend> = match (&access.host, &access.bucket) {
         (Some(host), _) => Box::new(Peer::connect(job, spec, host)?.for_part(part)),
         (None, Some(bucket)) => {
-            // The S3 client needs a default provider. This fails only if one is installed already.
-            drop(rustls::crypto::ring::default_provider().install_default());
+            roadstead_client::crypto::install();
             let key = (!bucket.key.is_empty())
                 .then(|| serde_json::from_slice(&bucket.key))
                 .transpose()

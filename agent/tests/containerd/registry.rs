@@ -66,7 +66,7 @@ impl Registry {
     pub(crate) async fn start_with_tls(archive: &Path) -> Arc<Self> {
         let own = rcgen::generate_simple_self_signed(["registry".to_owned()]).unwrap();
         let key = PrivateKeyDer::try_from(own.signing_key.serialize_der()).unwrap();
-        let ring = Arc::new(rustls::crypto::ring::default_provider());
+        let ring = Arc::new(roadstead_client::crypto::provider());
         let config = rustls::ServerConfig::builder_with_provider(ring)
             .with_safe_default_protocol_versions()
             .unwrap()
@@ -174,7 +174,7 @@ impl Registry {
         let fault = |left: usize| left.checked_sub(1);
         let order = Ordering::Relaxed;
         if path.starts_with("/token") {
-            if self.token_faults.fetch_update(order, order, fault).is_ok() {
+            if self.token_faults.try_update(order, order, fault).is_ok() {
                 return Some(("503 Service Unavailable", String::new(), Vec::new()));
             }
             return Some(match authorization.strip_prefix("Basic ") {
@@ -191,7 +191,7 @@ impl Registry {
         }
         let content = self.content.lock();
         if path == "/v2/box/manifests/v1" {
-            match self.faults.fetch_update(order, order, fault) {
+            match self.faults.try_update(order, order, fault) {
                 Ok(left) if left % 2 == 0 => {
                     return Some(("503 Service Unavailable", String::new(), Vec::new()));
                 }

@@ -46,12 +46,12 @@ pub(crate) fn parse(text: &str) -> Result<Json, Box<dyn std::error::Error>> {
                 if parents.is_empty() {
                     return Ok(value);
                 }
-                let name = camel_case(&String::from_utf8_lossy(end.local_name().as_ref()));
+                let name = camel_case(end.local_name().as_ref());
                 current.children.push((name, value));
             }
-            Event::Text(text) => current.text += &text.decode()?,
-            Event::CData(text) => current.text += &text.decode()?,
-            Event::GeneralRef(name) => current.text += &unescape(&format!("&{};", name.decode()?))?,
+            Event::Text(text) => current.text += &text,
+            Event::CData(text) => current.text += &text,
+            Event::GeneralRef(name) => current.text += &unescape(&format!("&{};", &*name))?,
             Event::DocType(_) | Event::Eof => return Err("the XML is incomplete".into()),
             Event::Empty(_) | Event::Comment(_) | Event::Decl(_) | Event::PI(_) => {}
         }

@@ -73,7 +73,7 @@ async fn shake_hands(acceptor: TlsAcceptor, stream: TcpStream) -> Option<TlsStre
 
 fn acceptor_of(credentials: &Credentials) -> io::Result<TlsAcceptor> {
     let made = || -> Result<_, Box<dyn std::error::Error + Send + Sync>> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(crate::crypto::provider());
         let mut roots = RootCertStore::empty();
         for authority in CertificateDer::pem_slice_iter(credentials.authority.as_bytes()) {
             roots.add(authority?)?;

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 
 use reqwest::{Certificate, Client, ClientBuilder};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
 use rustls_platform_verifier::Verifier;
@@ -30,8 +30,7 @@ pub enum Trust {
 
 /// Returns a client builder. Set TLS options only through `trust`: the builder may ignore its own.
 pub fn builder(trust: Trust) -> ClientBuilder {
-    // An error means that the process already has a provider.
-    let _ = ring::default_provider().install_default();
+    crate::crypto::install();
     let builder = Client::builder().user_agent("roadstead");
     match trust {
         Trust::HostAnd(authorities) => builder.tls_certs_merge(authorities),
@@ -44,7 +43,9 @@ pub fn builder(trust: Trust) -> ClientBuilder {
 /// Returns the TLS settings of [`Trust::Host`], for protocols other than HTTP.
 #[must_use]
 pub fn host_tls() -> ClientConfig {
-    let config = ClientConfig::builder();
+    let config = ClientConfig::builder_with_provider(crate::crypto::provider().into())
+        .with_safe_default_protocol_versions()
+        .expect("ring supports the default TLS versions");
     let verifier = Arc::new(HostVerifier {
         provider: Arc::clone(config.crypto_provider()),
         loaded: OnceLock::new(),

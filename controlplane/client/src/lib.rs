@@ -19,6 +19,7 @@ mod backoff;
 mod causes;
 mod control_plane;
 mod credentials;
+pub mod crypto;
 pub mod delivery;
 pub mod durable;
 mod endpoint;

@@ -12,10 +12,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{FutureExt as _, StreamExt as _, stream};
+use roadstead_client::crypto;
 use roadstead_core::state::document::DueTimes;
 use roadstead_core::state::document::acme::{Account, Method, Order};
 use roadstead_core::{ClusterState, Command, Timestamp};
-use rustls::crypto::ring::default_provider;
 use tokio::time::timeout;
 use tonic::Status;
 use tracing::{info, warn};
@@ -155,7 +155,7 @@ impl Orders {
             leaf.as_bytes(),
             key,
             rest.as_bytes(),
-            &default_provider(),
+            &crypto::provider(),
             now,
         )?;
         let not_after = said.not_after;

@@ -262,7 +262,7 @@ mod tests {
         chain: &str,
     ) -> Result<ParsedCertificate, CertificateError> {
         let now = Timestamp(100 * 3600 * 1000);
-        let provider = rustls::crypto::ring::default_provider();
+        let provider = roadstead_client::crypto::provider();
         let (certificate, key, chain) = (certificate.as_bytes(), key.as_bytes(), chain.as_bytes());
         read(certificate, key, chain, &provider, now)
     }
@@ -287,7 +287,7 @@ mod tests {
         let chain = format!("{}{}", ca.certificate, own.key);
         let read = said(&combined, &own.key, &chain).unwrap();
         assert!(!read.chain.contains("PRIVATE KEY"), "{}", read.chain);
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(roadstead_client::crypto::provider());
         let authority = read_authority(&format!("{}{}", ca.certificate, ca.key), &provider);
         assert!(!authority.unwrap().contains("PRIVATE KEY"));
         let nonsense = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";

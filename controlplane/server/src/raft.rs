@@ -2,6 +2,8 @@
 //!
 //! openraft is confined to this module, so upgrading it affects no other code.
 
+#![expect(clippy::result_large_err, reason = "openraft defines these errors")]
+
 mod compaction;
 mod consistency;
 mod election;

@@ -75,8 +75,8 @@ impl Registry {
         config: &Arc<Config>,
         stop: CancellationToken,
     ) -> Self {
-        // Needed for buckets and upstream registries. An already installed provider works too.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        // Needed for buckets and upstream registries.
+        roadstead_client::crypto::install();
         Self {
             node: Arc::clone(node),
             sealing: Arc::clone(sealing),

@@ -106,7 +106,7 @@ fn parse_xml(text: &str) -> Result<Fields, Box<dyn std::error::Error>> {
                 parents.push(std::mem::take(&mut current));
             }
             Event::End(end) => {
-                let name = String::from_utf8_lossy(end.local_name().as_ref()).into_owned();
+                let name = end.local_name().as_ref().to_owned();
                 let Element { text, children } = std::mem::replace(
                     &mut current,
                     parents.pop().ok_or("an end tag has no start tag")?,
@@ -120,9 +120,9 @@ fn parse_xml(text: &str) -> Result<Fields, Box<dyn std::error::Error>> {
                 };
                 current.children.push((name, value));
             }
-            Event::Text(text) => current.text += &text.decode()?,
-            Event::CData(text) => current.text += &text.decode()?,
-            Event::GeneralRef(name) => current.text += &unescape(&format!("&{};", name.decode()?))?,
+            Event::Text(text) => current.text += &text,
+            Event::CData(text) => current.text += &text,
+            Event::GeneralRef(name) => current.text += &unescape(&format!("&{};", &*name))?,
             Event::DocType(_) => return Err("a DOCTYPE is not allowed".into()),
             Event::Eof if parents.is_empty() && current.children.len() <= 1 => {
                 return Ok(current.children);

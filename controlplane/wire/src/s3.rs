@@ -96,7 +96,7 @@ fn text(content: Vec<u8>) -> Option<String> {
         [0xfe, 0xff, ..] => u16::from_be_bytes,
         _ => return String::from_utf8(content).ok(),
     };
-    let units = content.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
+    let units = content.as_chunks().0.iter().copied().map(unit);
     char::decode_utf16(units).collect::<Result<_, _>>().ok()
 }
 

@@ -41,7 +41,7 @@ macro_rules! atomic {
             }
 
             fn step(&self, step: impl FnMut(u64) -> Option<u64>) -> bool {
-                self.fetch_update(AcqRel, Acquire, step).is_ok()
+                self.try_update(AcqRel, Acquire, step).is_ok()
             }
         }
     };

@@ -31,7 +31,7 @@ fn listener(certificates: &[&str]) -> lb::Listener {
 fn a_certificate_is_read_with_the_names_it_is_good_for() {
     let read = Certificate::read(
         &certificate("a", &["a.net", "*.a.net"]),
-        &ring::default_provider(),
+        &crypto::provider(),
     );
     assert_eq!(read.unwrap().names, ["a.net", "*.a.net"]);
 }
@@ -41,7 +41,7 @@ fn a_certificate_that_cannot_be_shown_is_refused_for_what_is_wrong() {
     let refused = |change: fn(&mut lb::Certificate)| {
         let mut certificate = certificate("a", &["a.net"]);
         change(&mut certificate);
-        Certificate::read(&certificate, &ring::default_provider()).unwrap_err()
+        Certificate::read(&certificate, &crypto::provider()).unwrap_err()
     };
     let foreign =
         |changed: &mut lb::Certificate| changed.private_key = certificate("b", &[]).private_key;

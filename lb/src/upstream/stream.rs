@@ -193,8 +193,8 @@ mod tests {
     use std::sync::Arc;
     use std::time::Duration;
 
+    use roadstead_client::crypto;
     use rustls::ServerConfig;
-    use rustls::crypto::ring;
     use rustls::pki_types::PrivateKeyDer;
     use tokio::io::AsyncReadExt as _;
     use tokio::net::TcpListener;
@@ -209,7 +209,7 @@ mod tests {
     fn acceptor() -> TlsAcceptor {
         let made = rcgen::generate_simple_self_signed(["target.example".to_owned()]).unwrap();
         let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).unwrap();
-        let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        let config = ServerConfig::builder_with_provider(Arc::new(crypto::provider()))
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_no_client_auth()

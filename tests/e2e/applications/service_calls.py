@@ -9,7 +9,7 @@ from suite import images, runner
 from suite.application import Application, Client, Program
 
 jvm = Program("java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC Orders.java", image="java:17")
-node = Program("node orders.mjs", image="node:22")
+node = Program("node orders.mjs", image="node:26")
 clients = [
     # The final attempts outlast the DNS cache.
     Client(jvm, "jvm", timeout=10, final_attempts=64),

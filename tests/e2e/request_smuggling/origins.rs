@@ -103,7 +103,7 @@ pub(crate) async fn start(name: &'static str, folder: &Path, port: u16) -> anyho
             );
             let file = folder.join("origin.js");
             let arguments = vec![file.clone().into()];
-            ("/usr/bin/node", file, text, arguments)
+            ("node", file, text, arguments)
         }
         _ => {
             let text = format!(

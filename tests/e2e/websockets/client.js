@@ -1,7 +1,7 @@
 // Sends messages, and expects each back. client PORT
 const assert = require('assert');
 const { once } = require('events');
-const { WebSocket } = require('/usr/share/nodejs/ws');
+const { WebSocket } = require('../../../target/javascript/node_modules/ws');
 
 async function main() {
   const connection = new WebSocket(`ws://127.0.0.1:${process.argv[2]}/chat?room=1`, { maxPayload: 2 ** 24 });

@@ -26,7 +26,7 @@ pub fn run_text(seeds: &[&str], check: impl Fn(&str)) {
 pub fn with_tar_checksums(archive: &[u8]) -> Vec<u8> {
     const CHECKSUM: Range<usize> = 148..156;
     let mut archive = archive.to_vec();
-    let blocks = archive.chunks_exact_mut(512);
+    let blocks = archive.as_chunks_mut::<512>().0.iter_mut();
     for header in blocks.filter(|block| block[257..].starts_with(b"ustar")) {
         header[CHECKSUM].fill(b' ');
         let sum: u32 = header.iter().copied().map(u32::from).sum();

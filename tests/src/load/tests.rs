@@ -13,7 +13,7 @@ async fn serve(answers: &'static [&'static str], close: bool) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(async move {
-        for turn in 0.. {
+        for turn in (0..answers.len()).cycle() {
             let (mut stream, _) = listener.accept().await.unwrap();
             tokio::spawn(async move {
                 let mut request = [0; 1024];

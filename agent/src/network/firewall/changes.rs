@@ -5,8 +5,8 @@
 use std::fmt;
 use std::io;
 
-use netlink_sys::protocols::NETLINK_NETFILTER;
 use netlink_sys::{AsyncSocket, AsyncSocketExt as _, SocketAddr, TokioSocket};
+use nix::libc::NETLINK_NETFILTER;
 
 /// `NFNLGRP_NFTABLES`, the group to which the kernel reports changes of nftables.
 const GROUP: u32 = 7;
@@ -30,9 +30,9 @@ impl fmt::Debug for Changes {
 
 impl Changes {
     pub(super) fn listen() -> io::Result<Self> {
-        let mut socket = TokioSocket::new(NETLINK_NETFILTER)?;
-        socket.socket_mut().bind(&SocketAddr::new(0, 0))?;
-        socket.socket_mut().add_membership(GROUP)?;
+        let socket = TokioSocket::new(NETLINK_NETFILTER)?;
+        socket.socket_ref().bind(&SocketAddr::new(0, 0))?;
+        socket.socket_ref().add_membership(GROUP)?;
         Ok(Self { socket })
     }
 

@@ -3,7 +3,7 @@
 use std::io;
 
 use netlink_sys::Socket;
-use netlink_sys::protocols::NETLINK_NETFILTER;
+use nix::libc::NETLINK_NETFILTER;
 
 use super::script::{Ports, map};
 use crate::network::netlink::{self, ACK, IPV4, attribute, message, text};

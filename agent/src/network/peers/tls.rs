@@ -31,7 +31,7 @@ pub(crate) async fn connect(
     }
     let verifier = WebPkiClientVerifier::builder_with_provider(
         roots.into(),
-        rustls::crypto::ring::default_provider().into(),
+        roadstead_client::crypto::provider().into(),
     )
     .build()?;
     let tls = ClientTlsConfig::new()

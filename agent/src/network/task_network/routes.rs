@@ -9,6 +9,7 @@ use ipnet::Ipv4Net;
 use nix::errno::Errno;
 use roadstead_client::proto::agent::Transport;
 use rtnetlink::RouteMessageBuilder;
+use rtnetlink::packet_route::AddressFamily;
 use rtnetlink::packet_route::address::AddressAttribute;
 use rtnetlink::packet_route::route::{
     RouteAddress, RouteAttribute, RouteMessage, RouteMetric, RouteProtocol, RouteScope, RouteType,
@@ -99,7 +100,8 @@ impl Routes {
         let all = links
             .handle
             .route()
-            .get(RouteMessageBuilder::<Ipv4Addr>::new().build());
+            .dump()
+            .match_family(AddressFamily::Inet);
         let read = all.execute().try_for_each(|message| {
             if u8::from(message.header.protocol) == PROTOCOL
                 && message
@@ -178,7 +180,7 @@ impl Routes {
                     .mtu
                     .map(|mtu| RouteAttribute::Metrics(vec![RouteMetric::Mtu(mtu)])),
             );
-            let added = links.handle.route().add(message).replace().execute().await;
+            let added = links.handle.route().replace(message).execute().await;
             outcome = outcome.and(added.map_err(failed("add a route to another host")));
         }
         let destinations: BTreeSet<Ipv4Net> =
@@ -191,7 +193,7 @@ impl Routes {
             match links
                 .handle
                 .route()
-                .del(to(route).scope(RouteScope::NoWhere).build())
+                .del(to(route).scope(RouteScope::Nowhere).build())
                 .execute()
                 .await
             {
@@ -216,9 +218,16 @@ pub(super) async fn holder(
     let found = links
         .handle
         .address()
-        .get()
-        .set_address_filter(address)
-        .execute();
+        .dump()
+        .match_family(AddressFamily::Inet)
+        .execute()
+        .try_filter(|message| {
+            ready(
+                message
+                    .attributes
+                    .contains(&AddressAttribute::Local(address)),
+            )
+        });
     let found: Vec<_> = found
         .try_collect()
         .await

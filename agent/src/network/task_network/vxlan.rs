@@ -10,12 +10,12 @@ use std::os::fd::AsRawFd as _;
 use futures_util::TryStreamExt as _;
 use nix::errno::Errno;
 use nix::libc;
-use rtnetlink::LinkVxlan;
 use rtnetlink::packet_route::AddressFamily;
 use rtnetlink::packet_route::link::{InfoData, InfoVxlan, LinkAttribute, LinkInfo, LinkMessage};
 use rtnetlink::packet_route::neighbour::{
     NeighbourAddress, NeighbourAttribute, NeighbourFlags, NeighbourMessage,
 };
+use rtnetlink::{LinkVxlan, NeighbourMessageBuilder};
 
 use super::topology::Topology;
 use crate::network::NetworkError;
@@ -56,7 +56,7 @@ pub(super) async fn keep_peers(
     index: u32,
     topology: &Topology,
 ) -> Result<(), NetworkError> {
-    let neighbours = links.handle.neighbours();
+    let neighbours = links.handle.neighbour();
     for family in [AddressFamily::Bridge, AddressFamily::Inet] {
         // A neighbour entry maps the peer's gateway to a MAC address, and a forwarding entry maps that to the peer's
         // host.
@@ -70,7 +70,7 @@ pub(super) async fn keep_peers(
             (address, hardware_address(peer.host.gateway))
         });
         let mut missing: BTreeSet<_> = entries.collect();
-        let found = neighbours.get().set_address_family(family).execute();
+        let found = neighbours.dump().match_family(family).execute();
         let found = found.try_filter(|neighbour| ready(neighbour.header.ifindex == index));
         for message in found
             .try_collect::<Vec<_>>()
@@ -85,18 +85,18 @@ pub(super) async fn keep_peers(
             }
         }
         for (address, hardware) in missing {
-            let request = if forwards {
-                neighbours
-                    .add_bridge(index, &hardware)
-                    .destination(address.into())
-                    .flags(NeighbourFlags::Own)
+            let entry = NeighbourMessageBuilder::new()
+                .family(family)
+                .ifindex(index)
+                .destination(address.into())
+                .link_layer_address(&hardware);
+            let entry = if forwards {
+                entry.flags(NeighbourFlags::Own)
             } else {
-                neighbours
-                    .add(index, address.into())
-                    .link_layer_address(&hardware)
+                entry
             };
-            request
-                .replace()
+            neighbours
+                .replace(entry.build())
                 .execute()
                 .await
                 .map_err(failed("add a neighbour"))?;

@@ -36,7 +36,7 @@ pub(super) async fn connect(
     port: u16,
     authority_digest: [u8; 32],
 ) -> Result<Channel, PinnedError> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(crate::crypto::provider());
     let verifier = Pinned {
         provider: Arc::clone(&provider),
         authority_digest,

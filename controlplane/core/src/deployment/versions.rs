@@ -76,13 +76,12 @@ fn split<'a>(
 
     // A slow start must be able to hold requests back.
     let has_slow_start = group.spec.slow_start > 0;
-    Some(Split {
+    (!has_slow_start && group.spec.elsewhere.registered.is_empty()).then(|| Split {
         new_permille: rolling_share(state, service),
         steers_all_clients: service.spec.has_safe_defaults(),
         checks_errors: service.fails_on_errors(),
         other_group: None,
     })
-    .filter(|_| !has_slow_start && group.spec.elsewhere.registered.is_empty())
 }
 
 /// Each new task takes as many clients as it will have in the end.

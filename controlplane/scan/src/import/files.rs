@@ -58,7 +58,7 @@ fn archive(path: &Path, file: BufReader<File>, visit: Visit) -> Result<(), ScanE
     let mut archive = ZipArchive::new(file).map_err(naming(path))?;
     for index in 0..archive.len() {
         let mut entry = archive.by_index(index).map_err(naming(path))?;
-        let name = path.join(entry.name().trim_start_matches('/'));
+        let name = path.join(entry.name().map_err(naming(path))?.trim_start_matches('/'));
         if entry.is_file() && is_json(&name) && !is_hidden(&name) {
             json(&mut entry, visit).map_err(naming(&name))?;
         }

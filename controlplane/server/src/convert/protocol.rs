@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use roadstead_client::crypto;
 use roadstead_core::Rejection;
 use roadstead_core::arn::Arns;
 use roadstead_core::id::CertificateId;
 use roadstead_core::state::load_balancer::{ListenerProtocol, Tls};
 use roadstead_proto::elb;
-use rustls::crypto::ring::default_provider;
 
 use super::name;
 use crate::certificate;
@@ -142,7 +142,7 @@ impl ProtocolSettings<'_> {
         match (attributes.mode.as_deref(), &attributes.client_authority) {
             (Some("off"), None) => Ok(Some(None)),
             (Some("verify"), Some(pem)) => {
-                let read = certificate::read_authority(pem, &Arc::new(default_provider()));
+                let read = certificate::read_authority(pem, &Arc::new(crypto::provider()));
                 let read = read.map_err(|error| {
                     Rejection::validation(format!("clientAuthority cannot be used: {error}"))
                 })?;

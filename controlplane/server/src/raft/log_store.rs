@@ -96,7 +96,11 @@ impl LogStore {
         &self,
         range: impl RangeBounds<u64>,
     ) -> Result<Vec<Entry<TypeConfig>>, LogError> {
-        decoded(&self.file.entries(range)?)
+        decoded(
+            &self
+                .file
+                .entries((range.start_bound(), range.end_bound()))?,
+        )
     }
 
     /// Votes for a server in a term after `above` and after every term that this log has seen, and returns that term.

@@ -280,10 +280,6 @@ impl Peer {
         Ok(answer?.into_inner())
     }
 
-    #[expect(
-        clippy::result_large_err,
-        reason = "the error is the one that openraft asks for"
-    )]
     fn conclude<T, E: std::error::Error>(
         &mut self,
         answered: Result<Result<T, E>, PeerError>,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use proptest::prelude::*;
-use rustls::crypto::ring;
+use roadstead_client::crypto;
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, SupportedProtocolVersion};
 
@@ -19,7 +19,7 @@ fn hello(
     name: &'static str,
     protocols: usize,
 ) -> Vec<u8> {
-    let mut config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let mut config = ClientConfig::builder_with_provider(Arc::new(crypto::provider()))
         .with_protocol_versions(&[version])
         .unwrap()
         .with_root_certificates(RootCertStore::empty())

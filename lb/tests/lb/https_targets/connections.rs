@@ -4,8 +4,8 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
+use roadstead_client::crypto;
 use roadstead_lb::Config;
-use rustls::crypto::ring;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::{TLS12, TLS13};
@@ -175,12 +175,12 @@ async fn a_handshake_that_fails_is_made_with_another_target_and_one_that_stalls_
 async fn nobody_reads_what_certificate_a_target_has() {
     let made = rcgen::generate_simple_self_signed(["target.example".to_owned()]).unwrap();
     let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).unwrap();
-    let key = ring::sign::any_supported_type(&key).unwrap();
+    let key = rustls::crypto::ring::sign::any_supported_type(&key).unwrap();
     let certificate = CertificateDer::from(&b"no certificate at all"[..]);
     let certified = CertifiedKey::new(vec![certificate], key);
     for version in [&TLS12, &TLS13] {
         let shown = SingleCertAndKey::from(certified.clone());
-        let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        let config = ServerConfig::builder_with_provider(Arc::new(crypto::provider()))
             .with_protocol_versions(&[version])
             .unwrap()
             .with_no_client_auth()

@@ -57,8 +57,11 @@ fn image(megabytes: usize) -> anyhow::Result<Image> {
     for (layer, percent) in LAYER_PERCENTS.into_iter().enumerate() {
         let count = megabytes * percent * 10_000 / FILE_BYTES;
         let paths = Vec::from_iter((0..count).map(|file| PathBuf::from(format!("{layer}/{file}"))));
-        let files = paths.iter().zip(binary.chunks_exact(FILE_BYTES).cycle());
-        let files = Vec::from_iter(files.map(|(path, bytes)| (path.as_path(), 0o644, bytes)));
+        let files = paths
+            .iter()
+            .zip(binary.as_chunks::<FILE_BYTES>().0.iter().cycle());
+        let files =
+            Vec::from_iter(files.map(|(path, bytes)| (path.as_path(), 0o644, bytes.as_slice())));
         image.add_layer(&root(&files)?)?;
     }
     Ok(image)

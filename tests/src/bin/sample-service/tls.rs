@@ -27,7 +27,7 @@ impl Tls {
         let made = rcgen::generate_simple_self_signed(["sample.example".to_owned()])
             .context("cannot make a certificate")?;
         let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(roadstead_client::crypto::provider());
         let mut config = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .with_no_client_auth()

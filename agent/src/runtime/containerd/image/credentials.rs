@@ -102,7 +102,7 @@ impl DockerConfig {
     /// Returns the helper to query. As in Docker, a per-registry helper overrides inline credentials.
     fn helper(&self, registry: &str, is_written: bool) -> Option<&str> {
         let own = names(registry).find_map(|name| self.cred_helpers.get(&name));
-        let all = Some(&self.creds_store).filter(|_| !is_written);
+        let all = (!is_written).then_some(&self.creds_store);
         let helper = own.or(all).map(String::as_str);
         helper.filter(|name| !name.is_empty())
     }

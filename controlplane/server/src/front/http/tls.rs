@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
+use roadstead_client::crypto;
 use roadstead_core::state::certificate::Certificate;
 use roadstead_core::state::join::Authority;
 use roadstead_core::state::trust::is_due;
 use roadstead_core::{ClusterState, Timestamp};
 use rustls::ServerConfig;
-use rustls::crypto::ring::default_provider;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio::net::TcpStream;
@@ -111,7 +111,7 @@ async fn of_certificate(
 fn config(chain: &str, key: &[u8]) -> Result<Arc<ServerConfig>, Failure> {
     let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(chain.as_bytes()).collect();
     let key = PrivateKeyDer::from_pem_slice(key)?;
-    let config = ServerConfig::builder_with_provider(default_provider().into())
+    let config = ServerConfig::builder_with_provider(crypto::provider().into())
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()
         .with_single_cert(chain?, key)?;

@@ -4,11 +4,12 @@
 //! the checksum of every page when it opens the file.
 
 use std::collections::BTreeMap;
-use std::ops::{Range, RangeBounds};
+use std::ops::Range;
 use std::path::Path;
 
 use redb::{
-    Database, DatabaseError, ReadableDatabase, ReadableTable, StorageError, TableDefinition,
+    Database, DatabaseError, KeyRange, ReadableDatabase, ReadableTable, StorageError,
+    TableDefinition,
 };
 use roadstead_core::msgpack::{self, decode};
 use serde::de::DeserializeOwned;
@@ -134,7 +135,7 @@ impl LogFile {
         Ok(last.map(|(_, bytes)| bytes.value().to_vec()))
     }
 
-    pub(super) fn entries(&self, range: impl RangeBounds<u64>) -> Result<Entries, LogError> {
+    pub(super) fn entries(&self, range: impl KeyRange<u64>) -> Result<Entries, LogError> {
         let entries = self.0.begin_read()?.open_table(ENTRIES)?;
         let read = |row: Result<(redb::AccessGuard<'_, u64>, redb::AccessGuard<'_, &[u8]>), _>| {
             let (index, bytes) = row?;
@@ -147,7 +148,7 @@ impl LogFile {
     /// size.
     pub(super) fn first_entries(
         &self,
-        range: impl RangeBounds<u64>,
+        range: impl KeyRange<u64>,
         bytes: usize,
     ) -> Result<Entries, LogError> {
         let entries = self.0.begin_read()?.open_table(ENTRIES)?;

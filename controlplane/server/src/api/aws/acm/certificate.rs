@@ -4,6 +4,7 @@ pub(in crate::api) mod tag;
 
 use std::collections::BTreeMap;
 
+use roadstead_client::crypto;
 use roadstead_core::id::CertificateId;
 use roadstead_core::state::certificate::{MAX_CHAIN_BYTES, MAX_KEY_BYTES};
 use roadstead_core::state::document::acme::Order;
@@ -14,7 +15,6 @@ use roadstead_proto::acm::{
     DescribeCertificateResponse, ImportCertificateRequest, ImportCertificateResponse,
     ListCertificatesRequest, ListCertificatesResponse,
 };
-use rustls::crypto::ring::default_provider;
 
 use crate::api::Api;
 use crate::api::page::{PaginationParams, page};
@@ -49,7 +49,7 @@ pub(super) async fn import(
         }
     }
     let now = clock::now();
-    let said = certificate::read(own, private_key, &chain, &default_provider(), now)
+    let said = certificate::read(own, private_key, &chain, &crypto::provider(), now)
         .map_err(|error| Rejection::validation(error.to_string()))?;
     let replaces = replaced.is_some();
     if let Some(id) = &replaced {

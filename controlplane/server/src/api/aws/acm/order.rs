@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use rcgen::KeyPair;
+use roadstead_client::crypto;
 use roadstead_core::state::document::acme::{Account, DnsOrder, Order};
 use roadstead_core::state::document::zone::is_in;
 use roadstead_core::state::tagged::TaggedResource;
@@ -12,7 +13,6 @@ use roadstead_proto::acm::{
     self, DescribeAccountRequest, RegisterAccountRequest, RenewCertificateRequest,
     RenewCertificateResponse, RequestCertificateRequest, RequestCertificateResponse,
 };
-use rustls::crypto::ring::default_provider;
 use serde_json::json;
 
 use crate::acme::client::{Client, RetryAfter};
@@ -118,7 +118,7 @@ pub(super) async fn request(
         made.signing_key.serialize_pem().into_bytes(),
     );
     let said =
-        certificate::read(pem.as_bytes(), &key, &[], &default_provider(), now).map_err(no_key)?;
+        certificate::read(pem.as_bytes(), &key, &[], &crypto::provider(), now).map_err(no_key)?;
     let sealed = api
         .services
         .sealing

@@ -1,0 +1,19 @@
+//! Selects the cryptography of every TLS connection.
+
+use rustls::crypto::{CryptoProvider, ring};
+
+/// Returns ring's provider.
+#[must_use]
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, but the rest of the binary uses it: docs/design/0019"
+)]
+pub fn provider() -> CryptoProvider {
+    ring::default_provider()
+}
+
+/// Makes [`provider`] the default of this process, for libraries that build their own TLS clients.
+pub fn install() {
+    // An error means that it is installed already.
+    let _ = provider().install_default();
+}
