@@ -223,7 +223,7 @@ impl Login {
 fn redirect(location: &str, cookies: Vec<String>) -> Result<Response<Bytes>, LoginError> {
     let response = Response::builder()
         .status(StatusCode::FOUND)
-        .header(LOCATION, location)
+        .header(LOCATION, location.as_bytes())
         .header(CACHE_CONTROL, "no-store");
     let response = cookies.into_iter().fold(response, |response, cookie| {
         response.header(SET_COOKIE, cookie)

@@ -314,7 +314,7 @@ async fn configure(
             .await
             .map_err(failed("give a container its address"))?;
     }
-    let route = RouteMessageBuilder::<Ipv4Addr>::new()
+    let route = RouteMessageBuilder::<Ipv4Addr>::new_static()
         .gateway(gateway)
         .output_interface(index)
         .onlink()

@@ -10,6 +10,7 @@
 //! registry  delivery  durable          the OCI client; delivery with retries; crash-safe file writes
 //! http  oauth  backoff  timeouts       clients for any URL and for identity providers; pauses and deadlines
 //! causes  network_namespace            formats an error with its causes; identifies the network namespace
+//! crypto                               the TLS provider
 //! spawn  tick  faults                  starts tasks with less generated code than tokio; aligned timers; crash points for tests
 //! ```
 

@@ -128,7 +128,7 @@ async fn request(
         None => client.get(url),
     };
     Ok(headers.iter().fold(request, |request, (name, value)| {
-        request.header(*name, *value)
+        request.header(*name, value.as_bytes())
     }))
 }
 

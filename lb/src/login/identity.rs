@@ -28,7 +28,7 @@ pub(super) fn add(
         ("x-amzn-oidc-accesstoken", &session.access_token),
         ("x-amzn-oidc-data", &claims_token(session, config)),
     ] {
-        let mut value = HeaderValue::from_str(value).map_err(|_| {
+        let mut value = HeaderValue::from_bytes(value.as_bytes()).map_err(|_| {
             LoginError::Provider(format!("the value for {name} contains control characters"))
         })?;
         value.set_sensitive(true);

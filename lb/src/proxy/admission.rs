@@ -163,7 +163,7 @@ mod tests {
 
     fn checked(headers: &[(&str, &str)]) -> Result<(), Refusal> {
         let builder = headers.iter().fold(Request::builder(), |builder, header| {
-            builder.header(header.0, header.1)
+            builder.header(header.0, header.1.as_bytes())
         });
         check(&builder.body(()).unwrap().into_parts().0)
     }

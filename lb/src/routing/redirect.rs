@@ -44,6 +44,6 @@ impl Redirect {
         let mark = if query.is_empty() { "" } else { "?" };
         let (host, path) = (expand(&self.host), expand(&self.path));
         let location = format!("{scheme}://{host}{colon_port}{path}{mark}{query}");
-        HeaderValue::try_from(location).ok()
+        HeaderValue::try_from(location.into_bytes()).ok()
     }
 }

@@ -240,7 +240,8 @@ fn read_response(
     let content_type = match response.content_type.as_str() {
         "" => None,
         text => Some(
-            HeaderValue::from_str(text).map_err(|_| unfit(listener, "a content type", &text))?,
+            HeaderValue::from_bytes(text.as_bytes())
+                .map_err(|_| unfit(listener, "a content type", &text))?,
         ),
     };
     let answers = |status: &StatusCode| !status.is_informational() && !status.is_redirection();

@@ -61,7 +61,7 @@ impl ClientCertificate {
             (&LEAF, leaf),
         ];
         let told = headers.into_iter().filter_map(|(name, text)| {
-            let value = HeaderValue::try_from(text).ok()?;
+            let value = HeaderValue::try_from(text.into_bytes()).ok()?;
             Some((name.clone(), value))
         });
         Self(told.collect())

@@ -32,7 +32,7 @@ impl Client {
         let request = request.header("content-type", "application/x-protobuf");
         let headers = target.headers.iter();
         let request = headers.fold(request, |request, (name, value)| {
-            request.header(name, value)
+            request.header(name, value.as_bytes())
         });
         let mut response = self
             .sender

@@ -161,7 +161,7 @@ impl Routes {
         source: Ipv4Addr,
     ) -> Result<(), NetworkError> {
         let to = |route: &Route| {
-            RouteMessageBuilder::<Ipv4Addr>::new()
+            RouteMessageBuilder::<Ipv4Addr>::new_static()
                 .destination_prefix(route.destination.addr(), route.destination.prefix_len())
                 .protocol(RouteProtocol::from(PROTOCOL))
                 .priority(self.metric)

@@ -149,7 +149,8 @@ fn destination_url(request: &wire::PutLogDestinationRequest) -> Result<Url, Stri
     const SCHEMES: &str =
         "the URL must start with http:// or https:// for OTLP, or with syslog:// or syslog+tls://";
     if let Some((name, _)) = request.headers.iter().find(|(name, value)| {
-        http::HeaderName::try_from(*name).is_err() || http::HeaderValue::try_from(*value).is_err()
+        http::HeaderName::try_from(*name).is_err()
+            || http::HeaderValue::from_bytes(value.as_bytes()).is_err()
     }) {
         return Err(format!(
             "the header {:?} has an invalid name or value",
