@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use roadstead_base::error::Error;
 use roadstead_client::proto::ecs::{ContainerDefinition, TaskDefinition};
+use roadstead_project::storage::shared_volumes;
 
 use crate::project::{Project, SecretValue};
 
@@ -36,6 +37,24 @@ pub fn adopt(
             "generating {secret} would replace a value that is in use; store that value, or a new one, with `ctl secret set {secret}`"
         ))),
     }
+}
+
+/// Returns whether a task that gets this secret also mounts this volume, or one replica's copy of it.
+#[must_use]
+pub fn is_for_volume(project: &Project, secret: &str, volume: &str) -> bool {
+    let is_replica = |rest: &str| {
+        rest.strip_prefix('-')
+            .is_some_and(|number| number.parse::<u32>().is_ok())
+    };
+    project.task_definitions.iter().any(|definition| {
+        let mut secrets = definition
+            .container_definitions
+            .iter()
+            .flat_map(|container| &container.secrets);
+        let mut suffixes = shared_volumes(definition).filter_map(|name| volume.strip_prefix(name));
+        secrets.any(|reference| reference.value_from() == secret)
+            && suffixes.any(|rest| rest.is_empty() || is_replica(rest))
+    })
 }
 
 /// Returns the plain values that a secret would replace, with `None` for one whose surrounding text has changed too.

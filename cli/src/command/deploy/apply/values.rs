@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
+use roadstead_client::proto::console::Volume;
 use roadstead_client::proto::ecs::TaskDefinition;
 use roadstead_client::proto::secretsmanager::{GetSecretValueRequest, secrets_manager_rpc};
 use roadstead_compose::load::Sources;
@@ -13,7 +14,8 @@ use roadstead_compose::variables::in_use;
 use roadstead_project::variables::container::{self, secret_name};
 use roadstead_project::variables::sealed;
 
-use super::deployed;
+use super::{deployed, record};
+use crate::command::data::volume;
 
 /// Rejects `--secret` with a new value. A stale value in a pipeline must not undo a rotation, so the flag never replaces one.
 pub(super) async fn check_unchanged(
@@ -41,17 +43,41 @@ pub(super) async fn keep_in_use(
     project: &mut Project,
 ) -> Result<(), Error> {
     let secret = |variable: &str| secret_name(record.project.name(), variable);
-    // A recipe's passwords are for a new server, even if its variables replace plain ones.
-    let generated = Vec::from_iter(sources.generated.iter().filter(|variable| {
-        project.new_secrets.contains_key(&secret(variable))
-            && !named.contains(variable)
-            && !sources.is_read_by_recipe(variable)
+    let mut generated = Vec::from_iter(sources.generated.iter().filter(|variable| {
+        project.new_secrets.contains_key(&secret(variable)) && !named.contains(variable)
     }));
     if generated.is_empty() {
         return Ok(());
     }
 
+    // After a restore, a project that is newer than the backup has its volumes, but neither its services nor its secrets.
     let mut deployed = Box::pin(deployed::definitions(connection, record)).await?;
+    if deployed.is_empty() {
+        let volumes = record::or_warn(
+            volume::list(connection).await,
+            "generated secrets may not fit existing volumes",
+        )?
+        .volumes;
+        for variable in &generated {
+            if let Some(volume) = volumes
+                .iter()
+                .map(Volume::name)
+                .find(|volume| in_use::is_for_volume(project, &secret(variable), volume))
+            {
+                return Err(Error::InvalidInput(format!(
+                    "{variable} would be generated, but the data in the existing volume {volume} may need its earlier value\n\
+                     hint: set {variable} to that value, or to a new one, and pass --secret {variable}"
+                )));
+            }
+        }
+    }
+
+    // A recipe's passwords are for a new server, even if its variables replace plain ones.
+    generated.retain(|variable| !sources.is_read_by_recipe(variable));
+    if generated.is_empty() {
+        return Ok(());
+    }
+
     open(connection, record.project.name(), &mut deployed).await?;
     let has_data = record.names("volume").next().is_some() || record.project.host_folder.is_some();
     for variable in generated {
