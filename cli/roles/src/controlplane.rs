@@ -15,7 +15,7 @@ use roadstead_base::error::Error;
 use roadstead_base::join::{self, Record};
 use roadstead_base::{logging, stop};
 use roadstead_client::{ControlPlane, Endpoint};
-use roadstead_server::Config;
+use roadstead_server::{Config, ServerError};
 use serde::{Deserialize, Serialize};
 
 use super::address::AddressWatch;
@@ -216,10 +216,14 @@ pub fn set_up(command: &Command) -> Result<(), Error> {
 async fn serve(config: Config, maintenance: &Arc<Maintenance>) -> Result<(), Error> {
     let stop = stop::on_signal()?;
     maintenance.begin(&stop);
-    Box::pin(roadstead_server::run(config, stop))
-        .await
-        .map_err(anyhow::Error::from)?;
-    Ok(())
+    match Box::pin(roadstead_server::run(config, stop)).await {
+        // With this exit code, systemd does not restart the server.
+        Err(error @ ServerError::Revoked(_)) => Err(Error::Ended {
+            code: 64,
+            failure: Some(error.to_string()),
+        }),
+        served => Ok(served.map_err(anyhow::Error::from)?),
+    }
 }
 
 fn resolve(settings: Settings) -> Result<Config, ConfigError> {

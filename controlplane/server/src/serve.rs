@@ -61,6 +61,10 @@ pub enum ServerError {
         endpoint: Endpoint,
         marker: PathBuf,
     },
+    #[error(
+        "server {0} was removed from the control plane. To use this host as a server again, run `roadstead-provision --remove server`, and join it again"
+    )]
+    Revoked(u64),
     #[error(transparent)]
     DiskFull(#[from] DiskFull),
     #[error(transparent)]
@@ -162,6 +166,8 @@ async fn run_as_member(config: &Arc<Config>, stop: CancellationToken) -> Result<
         () = stop.cancelled() => (Ok(()), true),
         // A server that cannot write its log must stop serving.
         error = node.failed() => (Err(error.into()), true),
+        // Servers that were written off would otherwise elect a leader of their own.
+        () = node.revoked() => (Err(ServerError::Revoked(node.id())), true),
         full = disk::until_full(&config.data_dir) => (Err(full.into()), true),
     };
     stop.cancel();

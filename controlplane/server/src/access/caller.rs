@@ -13,7 +13,7 @@ use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo, UdsConnectInfo};
 use tonic::{Extensions, Request, Status};
 
 use crate::convert::name;
-use crate::pki::renewal::CertificateRejection;
+use crate::pki::renewal::{CertificateRejection, REVOKED};
 use crate::pki::{Holder, cluster_label};
 
 /// The identity of a gRPC peer.
@@ -109,9 +109,10 @@ impl Caller {
             user::unique_id(state, name).is_none_or(|id| !id.eq_ignore_ascii_case(&holder.id))
         };
         if holder.is_revoked(&state.trust) || holder.user.as_ref().is_some_and(is_gone) {
-            return Err(Status::permission_denied(
-                CertificateRejection::Revoked(self.name()).to_string(),
-            ));
+            let mut denial =
+                Status::permission_denied(CertificateRejection::Revoked(self.name()).to_string());
+            denial.metadata_mut().insert(REVOKED, 1.into());
+            return Err(denial);
         }
         let role = if holder.user.is_some() {
             Role::Operator

@@ -156,6 +156,9 @@ fn has_signed(
     checked().is_some()
 }
 
+/// Metadata key of the response to a revoked certificate.
+pub(crate) const REVOKED: &str = "roadstead-revoked";
+
 #[cfg(test)]
 mod tests {
     use roadstead_core::Command;

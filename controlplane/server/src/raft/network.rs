@@ -23,6 +23,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
@@ -30,6 +31,7 @@ use tracing::warn;
 
 use super::hearing::PeerReachability;
 use super::{MemberId, Node, TypeConfig, decode, encode, size};
+use crate::pki::renewal::REVOKED;
 
 /// The largest message between members: a chunk of a snapshot or a batch of entries.
 pub(crate) const MAX_MESSAGE: usize = 64 << 20;
@@ -67,6 +69,8 @@ pub(crate) struct Peers {
     credentials: Arc<Mutex<Option<Arc<Credentials>>>>,
     /// The members whose latest response had a format that can run beside this version.
     supported: Arc<Mutex<BTreeSet<MemberId>>>,
+    /// Cancelled when a member reports that this server's certificate is revoked.
+    revocation: CancellationToken,
 }
 
 impl Peers {
@@ -76,6 +80,7 @@ impl Peers {
             channels: Arc::default(),
             credentials: Arc::new(Mutex::new(credentials.map(Arc::new))),
             supported: Arc::default(),
+            revocation: CancellationToken::new(),
         }
     }
 
@@ -103,8 +108,14 @@ impl Peers {
         endpoint: &Endpoint,
     ) -> Result<ProgressResponse, PeerError> {
         let mut client = self.client(endpoint)?;
-        let response = client.progress(request_for(id, ProgressRequest {})).await?;
-        let progress = response.into_inner();
+        let response = client.progress(request_for(id, ProgressRequest {})).await;
+        if response
+            .as_ref()
+            .is_err_and(|denial| denial.metadata().contains_key(REVOKED))
+        {
+            self.revocation.cancel();
+        }
+        let progress = response?.into_inner();
 
         if progress.format >= MIN_RUNNING_FORMAT {
             self.supported.lock().insert(id);
@@ -154,6 +165,11 @@ impl Node {
         *self.peers.credentials.lock() = Some(Arc::new(credentials));
         // Existing channels would reconnect with the old credentials.
         self.peers.channels.lock().clear();
+    }
+
+    /// Waits until another server reports that this one was deleted, or written off by a recovery or a restore.
+    pub(crate) async fn revoked(&self) {
+        self.peers.revocation.cancelled().await;
     }
 
     pub(crate) fn credentials(&self) -> Option<Arc<Credentials>> {
