@@ -51,8 +51,6 @@ pub struct Connection {
     /// Whether `--cluster` has chosen it, and not a variable or the context.
     pub has_cluster_flag: bool,
     pub format: Format,
-    /// The host of the first endpoint, unless that is a local socket.
-    pub host: Option<String>,
 }
 
 impl Connection {
@@ -62,9 +60,7 @@ impl Connection {
 
     /// Creates a lazy connection to the control plane of `context`.
     pub fn new(context: Context, format: Format) -> Self {
-        let first = context.endpoints.first();
         Self {
-            host: first.and_then(|endpoint| endpoint.host().map(str::to_owned)),
             control_plane: ControlPlane::with_credentials(context.endpoints, context.credentials),
             cluster: context.cluster,
             has_cluster_flag: false,
@@ -79,8 +75,12 @@ impl Connection {
             cluster,
             has_cluster_flag: self.has_cluster_flag,
             format: self.format,
-            host: self.host.clone(),
         }
+    }
+
+    /// Returns the host of the server that answered last, unless that is a local socket.
+    pub fn host(&self) -> Option<String> {
+        self.control_plane.preferred().host().map(str::to_owned)
     }
 
     /// Calls a unary method, such as `ecs_rpc::ListTasks`.
@@ -232,7 +232,6 @@ mod tests {
             control_plane: ControlPlane::new(vec![roadstead_client::Endpoint::Unix(socket)]),
             cluster: None,
             format: Format::Table,
-            host: None,
         };
         let call = async |kind| {
             let has_failed = std::cell::Cell::new(false);

@@ -93,6 +93,12 @@ impl ControlPlane {
         known.preferred = server;
     }
 
+    /// Returns the server that the next call tries first, which is the one that accepted the last connection.
+    #[must_use]
+    pub fn preferred(&self) -> Endpoint {
+        self.known.lock().preferred.clone()
+    }
+
     /// Returns the TLS endpoints, starting with the preferred one.
     pub(crate) fn remote_endpoints(&self) -> Vec<Endpoint> {
         let known = self.known.lock();

@@ -43,8 +43,8 @@ pub enum JoinError {
 /// The role of the joining client.
 #[derive(Debug, Clone)]
 pub enum Applicant {
-    /// Contains the endpoint that the server will listen on.
-    Server(Endpoint),
+    /// Contains the endpoint that the server will listen on, and the stored format that it writes.
+    Server(Endpoint, u32),
     /// Contains the container instance ID.
     Agent(String),
     /// Contains the node ID.
@@ -55,8 +55,13 @@ pub enum Applicant {
 
 impl Applicant {
     fn request(self, token: &Token, certificate_signing_request: Vec<u8>) -> JoinRequest {
+        let format = if let Self::Server(_, format) = self {
+            format
+        } else {
+            0
+        };
         let (role, name, endpoint) = match self {
-            Self::Server(endpoint) => ("server", String::new(), endpoint.to_string()),
+            Self::Server(endpoint, _) => ("server", String::new(), endpoint.to_string()),
             Self::Agent(id) => ("agent", id, String::new()),
             Self::LoadBalancer(id) => ("load-balancer", id, String::new()),
             Self::Operator(name) => ("operator", name, String::new()),
@@ -69,6 +74,7 @@ impl Applicant {
             endpoint,
             role: role.to_owned(),
             renews: true,
+            format,
         }
     }
 }

@@ -58,6 +58,7 @@ pub async fn once(
         let asked = timeout(DEADLINE, Box::pin(ask(server, &known, request.clone()))).await;
         match asked.unwrap_or_else(|_| Err(Status::unavailable("the request timed out"))) {
             Ok(answer) => {
+                control_plane.learn_servers(&answer.servers);
                 let renewed = Credentials {
                     authority: answer.authority,
                     certificate: answer.certificate,

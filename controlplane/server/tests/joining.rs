@@ -239,7 +239,7 @@ async fn each_certificate_opens_what_its_role_needs_and_nothing_else() {
         ),
         (
             "server",
-            Applicant::Server(second),
+            Applicant::Server(second, roadstead_core::format::FORMAT),
             &["console", "membership", "raft"],
         ),
     ];
@@ -277,7 +277,10 @@ async fn nobody_speaks_for_another() {
     let token = server.token("server", 600).await;
     let endpoint: Endpoint = "https://127.0.0.1:9".parse().unwrap();
     let joined = server
-        .join(&token, Applicant::Server(endpoint.clone()))
+        .join(
+            &token,
+            Applicant::Server(endpoint.clone(), roadstead_core::format::FORMAT),
+        )
         .await;
     let joined = joined.unwrap();
     assert_eq!(joined.member_id, 2);
@@ -380,8 +383,24 @@ async fn a_token_is_good_for_its_role_its_time_and_until_it_is_deleted() {
     assert!(said.contains("not valid"), "{said}");
 
     let first = server.token("server", 600).await;
-    let said = refused(&first, Applicant::Server(server.endpoint.clone())).await;
+    let said = refused(
+        &first,
+        Applicant::Server(server.endpoint.clone(), roadstead_core::format::FORMAT),
+    )
+    .await;
     assert!(said.contains("ctl server delete"), "{said}");
+}
+
+#[tokio::test]
+async fn a_server_of_the_last_release_cannot_join_an_upgraded_control_plane() {
+    let server = Server::start().await;
+    let token = server.token("server", 600).await;
+    let older = || Applicant::Server(server.endpoint.clone(), 0);
+    eventually(async || {
+        let error = server.join(&token, older()).await.unwrap_err();
+        error.contains("older than the control plane").then_some(())
+    })
+    .await;
 }
 
 #[tokio::test]

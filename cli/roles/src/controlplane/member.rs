@@ -115,7 +115,10 @@ pub(super) fn join(invitation: &join::Invitation, server: &NewServer) -> Result<
     let (data_dir, endpoint) = server.resolve()?;
     let _claim = data_dir::claim(&data_dir).map_err(anyhow::Error::from)?;
     refuse_second(&data_dir)?;
-    let joined = invitation.join(Applicant::Server(endpoint.clone()))?;
+    let joined = invitation.join(Applicant::Server(
+        endpoint.clone(),
+        roadstead_core::format::FORMAT,
+    ))?;
     let id = joined.member_id;
     let member = Member {
         id,

@@ -94,7 +94,7 @@ pub(crate) async fn endpoint(connection: &Connection) -> Result<(String, AwsEndp
         )
         .await?;
     let endpoint = described.aws.unwrap_or_default();
-    let url = match (&connection.host, endpoint.port) {
+    let url = match (connection.host(), endpoint.port) {
         (None, _) => endpoint.url.clone().ok_or_else(|| unserved("127.0.0.1"))?,
         (Some(_), None) => return Err(unserved("0.0.0.0")),
         (Some(host), Some(port)) if host.contains(':') => format!("https://[{host}]:{port}"),
@@ -110,8 +110,7 @@ pub(crate) async fn run(command: &Command, connection: &Connection) -> Result<()
     let (url, endpoint) = endpoint(connection).await?;
     let control_plane_id = endpoint.control_plane_id();
     let bundle = connection
-        .host
-        .as_ref()
+        .host()
         .map(|_| write_ca_bundle(control_plane_id, endpoint.authority()))
         .transpose()?;
     let key = key(connection, control_plane_id).await?;

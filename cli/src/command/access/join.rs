@@ -165,6 +165,9 @@ pub(crate) async fn renew(connection: &Connection, environment: &Environment, in
     }
     match renewal::once(&connection.control_plane, &directory).await {
         Ok(again) => {
+            if let Err(error) = save_servers(connection, &path) {
+                debug!(%error, "the servers were not saved");
+            }
             let due = humantime::format_rfc3339_seconds(now + again).to_string();
             // If the write fails, the only cost is a renewal check on every command.
             durable::replace(&directory.join(NEXT_RENEWAL), due.as_bytes()).unwrap_or_default();
@@ -173,4 +176,24 @@ pub(crate) async fn renew(connection: &Connection, environment: &Environment, in
         Err(RenewalError::Refused(why)) => eprintln!("warning: {why}"),
         Err(error) => debug!(%error, "the certificate was not renewed"),
     }
+}
+
+/// Adds the servers that have joined since the login, so that the context outlives the ones that it started with.
+fn save_servers(connection: &Connection, path: &Path) -> Result<(), Error> {
+    let mut file: ContextFile = config::read_file_if_any(path)?;
+    let known = context::endpoints(&file.endpoints)?;
+    let current = connection.control_plane.named_servers().borrow().clone();
+
+    // A context that names no member goes through a tunnel or a proxy.
+    let is_direct = known.iter().any(|server| current.contains(server));
+    if is_direct && current.iter().any(|server| !known.contains(server)) {
+        let others = known.iter().filter(|server| !current.contains(server));
+        file.endpoints = current
+            .iter()
+            .chain(others)
+            .map(ToString::to_string)
+            .collect();
+        config::write_file(path, &file)?;
+    }
+    Ok(())
 }

@@ -56,7 +56,7 @@ async fn link(connection: &Connection, request: CreateConsoleLinkRequest) -> Res
     connection.show(&shown, |_| format!("{url}{path}"))?;
     if connection.format == Format::Table {
         eprintln!("The link works once and expires in 10 minutes.");
-        match (&connection.host, endpoint.port, url.rsplit_once(':')) {
+        match (connection.host(), endpoint.port, url.rsplit_once(':')) {
             (None, Some(port), _) => {
                 eprintln!(
                     "On another computer, replace the start of the link with https://THIS_HOST:{port}."

@@ -8,9 +8,7 @@ use std::{env, fs};
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::Format;
-use roadstead_client::proto::console::{
-    GetRegistryLoginRequest, RegistryLogin, image_registry_rpc,
-};
+use roadstead_client::proto::console::RegistryLogin;
 
 /// Tools in the same family share a credential store.
 const FAMILIES: [&[&str]; 2] = [&["docker"], &["skopeo", "buildah", "podman"]];
@@ -37,12 +35,7 @@ pub(crate) struct Login {
 }
 
 pub(super) async fn run(flags: &Login, connection: &Connection) -> Result<(), Error> {
-    let request = GetRegistryLoginRequest {
-        host: connection.host.clone(),
-    };
-    let login = connection
-        .call(image_registry_rpc::GetRegistryLogin, &request)
-        .await?;
+    let login = super::oci::login(connection).await?;
     if connection.format == Format::Table {
         let installed = FAMILIES
             .iter()

@@ -11,12 +11,20 @@ use roadstead_client::registry::RemoteRepository;
 
 /// Returns the address and credentials of the cluster's registry.
 pub(crate) async fn login(connection: &Connection) -> Result<RegistryLogin, Error> {
-    let request = GetRegistryLoginRequest {
-        host: connection.host.clone(),
+    let ask = async |host| {
+        let request = GetRegistryLoginRequest { host };
+        connection
+            .call(image_registry_rpc::GetRegistryLogin, &request)
+            .await
     };
-    connection
-        .call(image_registry_rpc::GetRegistryLogin, &request)
-        .await
+
+    // The address contains the server's host, which is known only after a server has answered.
+    let assumed = connection.host();
+    let login = ask(assumed.clone()).await?;
+    match connection.host() {
+        answered if answered == assumed => Ok(login),
+        answered => ask(answered).await,
+    }
 }
 
 pub(crate) fn repository(login: &RegistryLogin, name: &str) -> anyhow::Result<RemoteRepository> {

@@ -16,8 +16,7 @@ use std::collections::BTreeSet;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
-    GetRegistryLoginRequest, ListImagesRequest, ListRepositoriesRequest, PutRepositoryRequest,
-    image_registry_rpc,
+    ListImagesRequest, ListRepositoriesRequest, PutRepositoryRequest, image_registry_rpc,
 };
 use roadstead_compose::convert::image_volumes::{self, DeclaredVolumes};
 use roadstead_compose::project::Project;
@@ -92,12 +91,7 @@ pub(super) async fn push(
     }: &Built,
     is_dry_run: bool,
 ) -> Result<(), Error> {
-    let request = GetRegistryLoginRequest {
-        host: connection.host.clone(),
-    };
-    let login = connection
-        .call(image_registry_rpc::GetRegistryLogin, &request)
-        .await?;
+    let login = crate::command::data::registry::oci::login(connection).await?;
     if project.is_compose {
         keep_volumes(project, images);
     }

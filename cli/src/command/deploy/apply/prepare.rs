@@ -272,7 +272,7 @@ impl Deployed {
             project: slug(&target.production),
             folder: sources.folder.clone(),
             is_local: matches!(hosts.as_slice(), [only] if own_name == only.ec2_instance_id())
-                && connection.host.is_none()
+                && connection.host().is_none()
                 && host_folder == sources.folder,
             host_folder,
             is_delegated: delegate.is_some(),

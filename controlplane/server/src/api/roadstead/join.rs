@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use rcgen::PublicKey;
 use roadstead_client::Endpoint;
+use roadstead_core::format::FORMAT;
 use roadstead_core::id::{ContainerInstanceId, JoinTokenId, NodeId};
 use roadstead_core::state::join::{JoinToken, Role, Server};
 use roadstead_core::{ClusterState, Command};
@@ -134,6 +135,7 @@ impl join_server::Join for Join {
             certificate: renewed,
             authority: state.trusted_authorities().unwrap_or_default(),
             ask_again_seconds: pause.as_secs(),
+            servers: self.api.node.servers().borrow().to_vec(),
         }))
     }
 
@@ -215,6 +217,7 @@ async fn join(api: &Api, request: &JoinRequest) -> Result<(Holder, JoinResponse)
     // Validate the key before allocating a member ID.
     let key = key_of(&request.certificate_signing_request)?;
     let member_id = if token.role == Role::Server {
+        check_format(&state, request.format)?;
         admit(&api.node, &request.endpoint).await?
     } else {
         0
@@ -244,6 +247,17 @@ async fn join(api: &Api, request: &JoinRequest) -> Result<(Holder, JoinResponse)
         "joined"
     );
     Ok((holder, answer))
+}
+
+/// `ctl upgrade` leaves an older binary installed. As a server, it could not read the log, and would block every newer kind of write.
+fn check_format(state: &ClusterState, format: u32) -> Result<(), Status> {
+    if format < FORMAT && state.settings.has_safe_defaults {
+        return Err(Status::failed_precondition(format!(
+            "this `ctl` is older than the control plane; install version {} on this host, and join again",
+            env!("CARGO_PKG_VERSION")
+        )));
+    }
+    Ok(())
 }
 
 /// Validates the join token. A caller without a valid token learns only that it is invalid.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use roadstead_core::id::Family;
 use roadstead_core::release::{rollback, variables};
 use roadstead_core::state::document::project::{self, express};
 use roadstead_core::state::release::configuration::Configuration;
@@ -57,6 +58,7 @@ pub(super) async fn read(
             intent.image_copies = std::mem::take(&mut message.image_copies);
             let mut spec = spec::from_file(&state, cluster, message, request.skip_waits())
                 .map_err(ApiError::from)?;
+            keep_image_names(&state, &mut spec);
             if policy.is_none() {
                 reject_express(&state, client, &spec)?;
                 let id = ProjectId::new(cluster, &spec.record.name);
@@ -95,6 +97,30 @@ pub(super) async fn read(
 
     spec.policy = policy.unwrap_or(spec.policy);
     Ok((spec, intent))
+}
+
+/// A built image is named after the server that received it. Through another server, the same image must not be a change.
+fn keep_image_names(state: &ClusterState, spec: &mut Spec) {
+    let registry = &state.registry.settings;
+    let built = |image: &str| {
+        let is_by_server = registry.address.is_none() && image.contains('@');
+        registry.own_image(image).filter(|_| is_by_server)
+    };
+
+    for definition in &mut spec.task_definitions {
+        let family = Family::new(definition.family());
+        let Some(newest) = state.revisions(&family).next_back() else {
+            continue;
+        };
+        for container in &mut definition.container_definitions {
+            let mut earlier = newest.content.containers.iter().map(|own| &own.image);
+            if let Some(image) = built(container.image())
+                && let Some(name) = earlier.find(|name| built(name).as_ref() == Some(&image))
+            {
+                container.image = Some(name.clone());
+            }
+        }
+    }
 }
 
 fn reject_express(state: &ClusterState, client: &Client, spec: &Spec) -> Result<(), Status> {
