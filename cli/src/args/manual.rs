@@ -10,12 +10,14 @@ use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use super::mistake::find_flag;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
-const SOURCES: [&str; 7] = [
+const SOURCES: [&str; 9] = [
     "cli",
     "agent/src",
     "lb/src",
     "controlplane/core/src",
+    "controlplane/project/src",
     "controlplane/server/src",
+    "controlplane/stack/src",
     "controlplane/wire/src",
     "controlplane/console/src",
 ];

@@ -46,6 +46,10 @@ pub(crate) fn evacuate(is_connected: bool) -> &'static str {
     }
 }
 
+pub(crate) fn stop_task(task: &str) -> String {
+    format!("`ctl task stop {task}`")
+}
+
 pub(crate) fn fail_over(volume: &str) -> String {
     format!("`ctl volume failover {volume}`")
 }

@@ -10,6 +10,7 @@
 
 mod crashes;
 pub mod databases;
+pub mod goal;
 mod job;
 pub mod rollback;
 pub mod variables;
@@ -46,6 +47,8 @@ pub enum Wait {
     Job(TaskId),
     /// A job that another release or an older client has started.
     EarlierJob(TaskId),
+    /// Describes a job whose host is lost.
+    LostJob(String),
     Deployments(Vec<String>),
     Stop(String),
 }
@@ -59,6 +62,7 @@ impl fmt::Display for Wait {
                 formatter,
                 "an earlier release's job, which `ctl task stop {task}` cancels"
             ),
+            Self::LostJob(description) => write!(formatter, "the job in {description}"),
             Self::Deployments(services) => {
                 write!(formatter, "the deployment of {}", services.join(", "))
             }
@@ -197,7 +201,9 @@ fn rolls_back(state: &ClusterState, release: &Release, failure: &Failure) -> boo
 
 fn obstacle(state: &ClusterState, release: &Release, step: &Step) -> Option<Wait> {
     if step.kind == Kind::Job {
-        return job::running(state, &release.id.cluster, &step.name).map(Wait::EarlierJob);
+        return state
+            .awaited_job(release)
+            .map(|task| job::wait(state, task, false));
     }
     let service = state.services.get(&release.id.service(&step.name))?;
     (step.kind == Kind::Service && service.status == ServiceStatus::Draining)

@@ -57,6 +57,31 @@ pub(super) fn rows(state: &ClusterState) -> impl Iterator<Item = Row> {
                 .find(ReleaseKey::Failed)
                 .filter_map(|release| unfinished_release(state, release)),
         )
+        .chain(
+            state
+                .releases
+                .find(ReleaseKey::Active)
+                .filter_map(|release| blocked_release(state, release)),
+        )
+}
+
+fn blocked_release(state: &ClusterState, release: &Release) -> Option<Row> {
+    let lost = state.unknown_outcome(state.awaited_job(release)?)?;
+    let reason = format!("Release {} waits for the job in {lost}", release.id.number);
+    Some(project_problem(release, &reason))
+}
+
+fn project_problem(release: &Release, reason: &str) -> Row {
+    let id = &release.id;
+    Row {
+        cluster: Some(id.cluster.clone()),
+        project: Some(id.project.clone()),
+        ..failed(
+            Kind::ControlPlane,
+            &format!("project {}", id.project),
+            reason,
+        )
+    }
 }
 
 /// A project has a problem while its newest release is neither complete nor undone.
@@ -73,15 +98,7 @@ fn unfinished_release(state: &ClusterState, release: &Release) -> Option<Row> {
         id.number,
         release.failures.last()?
     );
-    Some(Row {
-        cluster: Some(id.cluster.clone()),
-        project: Some(id.project.clone()),
-        ..failed(
-            Kind::ControlPlane,
-            &format!("project {}", id.project),
-            &reason,
-        )
-    })
+    Some(project_problem(release, &reason))
 }
 
 /// The row of a schedule or rule replaces the one about its last run, so that a refusal is one problem.
@@ -106,6 +123,20 @@ fn failed(kind: Kind, name: &str, reason: &str) -> Row {
 
 /// A schedule has a problem from a failed run until a later run succeeds, a user acknowledges the run, or the schedule is paused.
 fn schedule(state: &ClusterState, id: &ScheduleId, schedule: &Schedule) -> Option<Row> {
+    let problem = |reason: &str, failed_task| Row {
+        cluster: Some(id.cluster.clone()),
+        detail: schedule.expression.clone(),
+        failed_task,
+        ..failed(Kind::Schedule, &id.name, reason)
+    };
+    let blocking = schedule.blocking_task(state).filter(|_| !schedule.paused);
+    if let Some(lost) = blocking.and_then(|task| state.unknown_outcome(task)) {
+        return Some(problem(
+            &format!("Its runs are skipped because of {lost}"),
+            None,
+        ));
+    }
+
     match schedule
         .runs
         .iter()
@@ -114,12 +145,7 @@ fn schedule(state: &ClusterState, id: &ScheduleId, schedule: &Schedule) -> Optio
     {
         (_, Outcome::Succeeded) => None,
         (due, _) if schedule.acknowledged.contains(&due) => None,
-        (_, Outcome::Failed(reason, failed_task)) => Some(Row {
-            cluster: Some(id.cluster.clone()),
-            detail: schedule.expression.clone(),
-            failed_task,
-            ..failed(Kind::Schedule, &id.name, &reason)
-        }),
+        (_, Outcome::Failed(reason, failed_task)) => Some(problem(&reason, failed_task)),
     }
 }
 

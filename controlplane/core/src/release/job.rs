@@ -3,8 +3,6 @@
 use std::time::Duration;
 
 use super::{Next, Wait, after_failure};
-use crate::id::{ClusterName, TaskId};
-use crate::state::document::project::JOB_STARTED_BY;
 use crate::state::release::{Cause, Failure, Job, Kind, Progress, Release, Step};
 use crate::state::schedule::outcome::essential_containers;
 use crate::state::task::{DesiredStatus, StopCode, Task};
@@ -27,10 +25,14 @@ pub(super) fn next(state: &ClusterState, release: &Release, job: &Job, now: Time
             "task {} no longer exists, so its result is unknown",
             job.task
         ),
-        Some(task) if !task.stopped() && step.is_none() => {
-            return Next::Wait(Wait::EarlierJob(job.task.clone()));
+        Some(task) if state.is_awaited(task) => {
+            return Next::Wait(wait(state, task, step.is_some()));
         }
-        Some(task) if !task.stopped() => return Next::Wait(Wait::Job(job.task.clone())),
+        Some(task) if !task.stopped() => format!(
+            "task {} was given up while host {} was not connected, so its result is unknown",
+            task.id,
+            state.host_name(&task.container_instance)
+        ),
         Some(task) => {
             let retry = step.and_then(|step| {
                 Some(step.outcome.as_ref()?.attempts).filter(|attempts| *attempts <= step.restarts)
@@ -64,6 +66,14 @@ pub(super) fn next(state: &ClusterState, release: &Release, job: &Job, now: Time
         task: Some(job.task.clone()),
     };
     after_failure(state, release, 0, failure)
+}
+
+pub(super) fn wait(state: &ClusterState, task: &Task, is_own: bool) -> Wait {
+    match state.unknown_outcome(task) {
+        Some(description) => Wait::LostJob(description),
+        None if is_own => Wait::Job(task.id.clone()),
+        None => Wait::EarlierJob(task.id.clone()),
+    }
 }
 
 fn end(state: &ClusterState, task: &Task) -> End {
@@ -116,15 +126,4 @@ pub(super) fn stop_writers(state: &ClusterState, release: &Release, job: &Step) 
     } else {
         Some(Next::StopForJob(running))
     }
-}
-
-/// Returns a task of this job that has not stopped. Two migrations must not overlap.
-pub(super) fn running(state: &ClusterState, cluster: &ClusterName, family: &str) -> Option<TaskId> {
-    let running = state.tasks.values().find(|task| {
-        task.started_by.as_deref() == Some(JOB_STARTED_BY)
-            && task.cluster == *cluster
-            && task.task_definition.family.as_str() == family
-            && !task.stopped()
-    });
-    running.map(|task| task.id.clone())
 }

@@ -67,17 +67,19 @@ pub fn on_request<'a>(
     )))
 }
 
-/// Returns the successful release before the one that runs now. Repeated rollbacks go further back.
+/// Returns the successful release before the one that runs now. After a rollback has succeeded, the next one goes further back. Until
+/// then, it has the same goal.
 fn previous(releases: &[&Release]) -> u32 {
     let mut current = None;
     for release in releases.iter().rev() {
         let (number, has_succeeded) = (release.id.number, release.status == Status::Succeeded);
         match current {
             None if matches!(release.status, Status::RolledBack | Status::Superseded) => {}
+            None if let Some(goal) = release.restores.filter(|_| !has_succeeded) => return goal,
             Some(current) if number < current && has_succeeded => return number,
             Some(current) if number != current => {}
             None | Some(_) => {
-                current = Some(release.restores.filter(|_| has_succeeded).unwrap_or(number));
+                current = Some(release.restores.unwrap_or(number));
             }
         }
     }

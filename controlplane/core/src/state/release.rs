@@ -16,7 +16,8 @@ use super::ClusterState;
 use super::author::Author;
 use crate::Timestamp;
 use crate::id::{ClusterName, DeploymentId, ServiceId, ServiceName, TaskDefinitionId, TaskId};
-use crate::state::document::project::{Site, Writers};
+use crate::state::document::project::{JOB_STARTED_BY, Site, Writers};
+use crate::state::task::Task;
 pub use change::{Progress, ReleaseChange};
 use configuration::{Configuration, Source, VariableChange};
 pub use project::{Declarations, ProjectId, Removal};
@@ -294,6 +295,24 @@ impl ReleaseId {
 }
 
 impl ClusterState {
+    /// Returns the task of a release's running job, or an earlier task of its next job. Two migrations must not overlap.
+    pub(crate) fn awaited_job(&self, release: &Release) -> Option<&Task> {
+        if let Some(job) = &release.job {
+            return self.tasks.get(&job.task).map(AsRef::as_ref);
+        }
+
+        let next = release
+            .steps
+            .get(release.next)
+            .filter(|step| step.kind == Kind::Job)?;
+        self.tasks.values().map(AsRef::as_ref).find(|task| {
+            task.started_by.as_deref() == Some(JOB_STARTED_BY)
+                && task.cluster == release.id.cluster
+                && task.task_definition.family.as_str() == next.name
+                && self.is_awaited(task)
+        })
+    }
+
     /// Returns the project's newest release that was not undone.
     #[must_use]
     pub fn current_release(&self, cluster: &ClusterName, project: &str) -> Option<&Release> {

@@ -244,9 +244,9 @@ impl Schedule {
     }
 
     /// Returns a task of an earlier run that prevents another run.
-    fn blocking_task<'a>(&self, state: &'a ClusterState) -> Option<&'a Arc<Task>> {
+    pub(crate) fn blocking_task<'a>(&self, state: &'a ClusterState) -> Option<&'a Arc<Task>> {
         let mut earlier = self.last_tasks.iter().filter_map(|id| state.tasks.get(id));
-        earlier.find(|task| self.skip_if_running && !task.stopped())
+        earlier.find(|task| self.skip_if_running && state.is_awaited(task))
     }
 }
 

@@ -351,4 +351,22 @@ impl ClusterState {
         task.instruction() == DesiredStatus::Running
             || instance.is_some_and(|instance| instance.agent_connected)
     }
+
+    /// Returns whether a release or a schedule still waits for its task. On a lost host, the request to stop ends the wait.
+    pub(crate) fn is_awaited(&self, task: &Task) -> bool {
+        !task.stopped() && self.can_report_stop(task)
+    }
+
+    /// Describes an awaited task whose host is lost, with the next step.
+    pub(crate) fn unknown_outcome(&self, task: &Task) -> Option<String> {
+        let host = self.container_instances.get(&task.container_instance)?;
+        (self.is_awaited(task) && !host.agent_connected).then(|| {
+            format!(
+                "task {} on host {}, which is not connected. The task may still run. When you know that it does not, run {}",
+                task.id,
+                host.host_name,
+                crate::advice::stop_task(task.id.as_str())
+            )
+        })
+    }
 }

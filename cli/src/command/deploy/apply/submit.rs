@@ -1,6 +1,7 @@
 //! Has the control plane plan a release, shows the plan, and submits it.
 
 use std::io::{self, IsTerminal as _, Write as _};
+use std::time::Duration;
 
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
@@ -12,6 +13,8 @@ use roadstead_client::proto::console::{
 use roadstead_core::Cause;
 
 use super::{Flags, record, view};
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) async fn plan(
     connection: &Connection,
@@ -26,6 +29,26 @@ pub(super) async fn plan(
         ));
     }
     Ok(plan)
+}
+
+/// Returns the plan when no rollback or rotation of a secret runs.
+pub(super) async fn plan_in_turn(
+    connection: &Connection,
+    request: &ReleaseRequest,
+) -> Result<ReleasePlan, Error> {
+    let mut announced = None;
+    loop {
+        let planned = plan(connection, request).await?;
+        let Some(number) = planned.waits_for else {
+            return Ok(planned);
+        };
+        if announced.replace(number) != Some(number) {
+            eprintln!(
+                "waiting for release {number}, which is a rollback or changes a secret; `ctl releases` shows its progress"
+            );
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
 }
 
 pub(super) async fn send(
@@ -122,7 +145,11 @@ pub(super) async fn run(
     flags: &Flags,
     is_brief: bool,
 ) -> Result<(ReleasePlan, Option<Release>), Error> {
-    let planned = plan(connection, &request).await?;
+    let planned = if flags.dry_run {
+        plan(connection, &request).await?
+    } else {
+        plan_in_turn(connection, &request).await?
+    };
     if let Some(number) = planned.restores {
         eprintln!("returning to {}", view::restored(number));
     }

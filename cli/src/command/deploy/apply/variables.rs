@@ -212,7 +212,7 @@ pub(crate) async fn release_secret(
         ..Default::default()
     };
     let is_possible = async || {
-        let plan = submit::plan(connection, &request).await;
+        let plan = submit::plan_in_turn(connection, &request).await;
         plan.is_ok_and(|plan| {
             plan.problems.is_empty()
                 && plan.rejection.is_none()

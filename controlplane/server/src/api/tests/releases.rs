@@ -6,6 +6,7 @@ mod delegation;
 mod environments;
 mod fixture;
 mod growth;
+mod incidents;
 mod removal;
 mod retirement;
 mod retries;

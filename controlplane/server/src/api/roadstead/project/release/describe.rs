@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use roadstead_core::ClusterState;
 use roadstead_core::deployment::evidence::Evidence;
 use roadstead_core::id::TaskDefinitionId;
+use roadstead_core::release::goal::Succession;
 use roadstead_core::release::{self, Next};
 use roadstead_core::state::document::project;
 use roadstead_core::state::release::configuration::{Source, VariableChange};
@@ -245,7 +246,7 @@ pub(super) fn failure(failure: &Failure) -> wire::ReleaseFailure {
 }
 
 /// Tells a second submitter what happens to the running release.
-pub(super) fn supersession(running: &Release) -> String {
+pub(super) fn succession(running: &Release, succession: Succession) -> String {
     let when = if running.job.is_some() {
         " after its job has finished"
     } else {
@@ -256,8 +257,13 @@ pub(super) fn supersession(running: &Release) -> String {
     } else {
         ""
     };
+    let consequence = match succession {
+        Succession::TakeOver => format!("this release takes over{when}{undo}"),
+        Succession::Join => "it has the same goal, so this command follows it".to_owned(),
+        Succession::Wait => "this release must wait for it".to_owned(),
+    };
     format!(
-        "note: {}, by {}, has not finished; this release takes over{when}{undo}",
+        "note: {}, by {}, has not finished; {consequence}",
         running.id,
         running.author.identity()
     )

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use roadstead_core::id::{ClusterName, ServiceId, ServiceName, TaskDefinitionId};
 use roadstead_core::release::databases;
+use roadstead_core::release::goal::{self, Goal, Succession};
 use roadstead_core::state::document::project;
 use roadstead_core::state::keys::ReleaseKey;
 use roadstead_core::state::release::{
@@ -43,6 +44,8 @@ struct Submission {
     remarks: Vec<String>,
     problems: Vec<String>,
     rejection: Option<Rejected>,
+    /// The project's running release.
+    running: Option<(ReleaseId, Succession)>,
 }
 
 pub(super) async fn plan(api: &Api, mut request: ReleaseRequest) -> Result<ReleasePlan, Status> {
@@ -75,6 +78,14 @@ pub(in crate::api) async fn start(
         });
     }
     let submission = Box::pin(Submission::prepare(api, &mut request, policy)).await?;
+    if let Some((id, Succession::Join)) = &submission.running
+        && let Some(release) = state.releases.get(id)
+    {
+        return Ok(ReleasePlan {
+            release: Some(describe::release(&state, release)),
+            ..Default::default()
+        });
+    }
     submission.check(request.confirmed.as_ref())?;
 
     let client = Client::for_release(api.clone(), &submission.cluster, &submission.project);
@@ -173,6 +184,7 @@ impl Submission {
             .concat(),
             project: plan.spec.record.name.clone(),
             rejection: None,
+            running: None,
             cluster,
             intent,
             plan,
@@ -204,12 +216,24 @@ impl Submission {
             .remarks
             .splice(..0, plan::remarks(spec, current, changes));
         submission.remarks.append(&mut submission.intent.remarks);
-        let running = running_release(&state, &submission.cluster, &submission.project);
-        submission.remarks.extend(
-            running
-                .filter(|_| submission.rejection.is_none())
-                .map(describe::supersession),
-        );
+        if let Some(running) = running_release(&state, &submission.cluster, &submission.project) {
+            let goal = Goal {
+                restores: submission
+                    .intent
+                    .rollback
+                    .as_ref()
+                    .map(|(number, _)| *number),
+                variables: &spec.variable_changes,
+                ignores_errors: request.ignore_errors(),
+            };
+            let succession = goal::succession(running, goal);
+            if submission.rejection.is_none() {
+                submission
+                    .remarks
+                    .push(describe::succession(running, succession));
+            }
+            submission.running = Some((running.id.clone(), succession));
+        }
         Ok(submission)
     }
 
@@ -293,6 +317,11 @@ impl Submission {
     }
 
     fn check(&self, confirmed: Option<&wire::ConfirmedDeletions>) -> Result<(), Status> {
+        if let Some(awaited) = self.awaited() {
+            return Err(invalid(format!(
+                "Nothing was changed, because {awaited} is a rollback or a change of a secret, and has not finished. Try again when `ctl releases` shows its outcome."
+            )));
+        }
         if !self.problems.is_empty() {
             return Err(invalid(self.problems.join("; ")));
         }
@@ -320,6 +349,11 @@ impl Submission {
         Ok(())
     }
 
+    fn awaited(&self) -> Option<&ReleaseId> {
+        let (id, succession) = self.running.as_ref()?;
+        (*succession == Succession::Wait).then_some(id)
+    }
+
     fn describe(&self) -> ReleasePlan {
         let rejection = self
             .rejection
@@ -336,6 +370,7 @@ impl Submission {
             problems: self.problems.clone(),
             rejection: rejection.as_ref().map(describe::failure),
             release: None,
+            waits_for: self.awaited().map(|id| id.number),
             restores: self.intent.rollback.as_ref().map(|(number, _)| *number),
             concerns: self.intent.concerns.clone(),
             variables: self
