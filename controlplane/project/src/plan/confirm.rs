@@ -3,7 +3,7 @@
 use roadstead_core::state::release::{Kind, Verb};
 
 use super::Change;
-use super::deployment::new_check;
+use super::deployment::{forces_deployment, has_check, new_check};
 use super::merge::digest;
 use crate::live::Description;
 use crate::{Action, Current, difference, fields};
@@ -16,6 +16,12 @@ pub fn confirm(changes: &mut [Change], before: &Current, after: &Current) {
         change
             .undescribed
             .retain(|cause| !same_checks.contains(cause));
+        if let Action::UpdateService(request) = &mut change.action
+            && !change.undescribed.iter().any(forces_deployment)
+        {
+            request.force_new_deployment = None;
+        }
+
         let [old, new] =
             [before, after].map(|state| Description::find(state, change.kind, &change.name));
         let Some(new) = new else { continue };
@@ -36,7 +42,9 @@ pub fn confirm(changes: &mut [Change], before: &Current, after: &Current) {
         let changed = fields::changed(&old.values(), &values);
         if changed.is_empty() && change.undescribed.is_empty() {
             change.action = Action::Keep;
-            same_checks.extend((change.kind == Kind::TargetGroup).then(|| new_check(&change.name)));
+        }
+        if change.kind == Kind::TargetGroup && !has_check(&changed) {
+            same_checks.push(new_check(&change.name));
         }
 
         // Entries are compared by position, so both sides need one order.

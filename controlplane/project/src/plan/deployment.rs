@@ -108,19 +108,34 @@ pub(super) fn new_check(group: &str) -> Difference {
 
 /// Returns whether a change gives one of a service's target groups a check that its tasks might not pass.
 fn changes_check(change: &Change, file: &CreateServiceRequest) -> bool {
-    let Action::ModifyTargetGroup(request) = &change.action else {
-        return false;
-    };
-    let is_other_check = request.health_check_path.is_some()
-        || request.matcher.is_some()
-        || request.health_check_protocol.is_some()
-        || request.health_check_port.is_some();
-    is_other_check
+    matches!(change.action, Action::ModifyTargetGroup(_))
+        && change
+            .fields
+            .iter()
+            .any(|fields| has_check(&fields.changed))
         && file
             .load_balancers
             .iter()
             .flat_map(registered_groups)
             .any(|group| group == change.name)
+}
+
+/// Returns whether one of a target group's fields decides which tasks pass its check.
+pub(super) fn has_check(fields: &BTreeSet<String>) -> bool {
+    const CHECK: [&str; 4] = [
+        "health_check_path",
+        "health_check_protocol",
+        "health_check_port",
+        "matcher",
+    ];
+    fields
+        .iter()
+        .any(|path| CHECK.iter().any(|field| path.starts_with(field)))
+}
+
+/// Returns whether a difference is a reason to deploy an unchanged revision.
+pub(super) fn forces_deployment(difference: &Difference) -> bool {
+    difference.path == "deployment" || difference.path.starts_with("imageDigest[")
 }
 
 /// Moves each new health check behind its service's update, so that the old tasks keep theirs.
