@@ -183,7 +183,7 @@ test-arm64:
 test-vm:
 	tests/setup.sh build run test extended nfs
 	$(build-tests) --examples --test containerd
-	tests=$$($(build-tests) --examples --test containerd --message-format json | sed -n 's|.*"executable":"\([^"]*/deps/containerd-[^"]*\)".*|\1|p') && \
+	tests=$$($(build-tests) --examples --test containerd --message-format json | sed -n 's|.*"executable":"\([^"]*/containerd-[^"/]*\)".*|\1|p') && \
 	    tests/vm/run.sh "$(binaries)" "$$tests" $(ONLY)
 
 # The agent's and the end-to-end tests, except the slow ones, on containerd 2, or those whose name contains TEST.

@@ -1,11 +1,10 @@
 //! Manages the bridge and each container's veth pair through netlink.
 
 use std::fmt;
-use std::future::ready;
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::fd::AsRawFd;
 
-use futures_util::{StreamExt, TryStreamExt};
+use futures_util::{Stream, StreamExt, TryStreamExt};
 use ipnet::Ipv4Net;
 use nix::libc::NETLINK_ROUTE;
 use rtnetlink::packet_route::address::{AddressAttribute, AddressMessage};
@@ -23,6 +22,7 @@ use crate::task::ContainerId;
 
 /// The interface name inside a container.
 const CONTAINER_END: &str = "eth0";
+const MAX_DUMP_ATTEMPTS: usize = 10;
 const DEFAULT_MTU: u32 = 1500;
 pub(super) const MAX_MTU: u32 = 65_535;
 
@@ -61,6 +61,19 @@ pub(super) fn has_errno(error: &Error, errno: nix::errno::Errno) -> bool {
     matches!(error, Error::NetlinkError(message) if message.code == -(errno as i32))
 }
 
+/// Collects a dump. It starts again if a change interrupts it, as that of a starting container can.
+pub(super) async fn collect<T, S: Stream<Item = Result<T, Error>>>(
+    dump: impl Fn() -> S,
+) -> Result<Vec<T>, Error> {
+    for _ in 1..MAX_DUMP_ATTEMPTS {
+        match dump().try_collect().await {
+            Err(Error::IncompleteDump) => {}
+            result => return result,
+        }
+    }
+    dump().try_collect().await
+}
+
 impl Links {
     pub(super) fn new() -> Result<Self, NetworkError> {
         let (connection, handle, _) = rtnetlink::new_connection().map_err(NetworkError::Socket)?;
@@ -96,12 +109,10 @@ impl Links {
             .execute()
             .await
             .map_err(failed("give the bridge its address"))?;
-        let addresses = self.handle.address().dump().match_ifindex(index);
-        let subnets = addresses
-            .execute()
-            .try_filter_map(|address| ready(Ok(subnet_of(&address))));
-        let subnets = subnets.try_collect().await;
-        subnets.map_err(failed("list the addresses of the bridge"))
+        let addresses =
+            collect(|| self.handle.address().dump().match_ifindex(index).execute()).await;
+        let addresses = addresses.map_err(failed("list the addresses of the bridge"))?;
+        Ok(addresses.iter().filter_map(subnet_of).collect())
     }
 
     /// Connects a namespace to the bridge, with an address and a default route.

@@ -235,14 +235,10 @@ impl Drop for Instance {
 /// Returns the path of the agent binary, which `cargo test` builds as an example.
 fn program() -> PathBuf {
     let test = std::env::current_exe().unwrap();
-    let target = test.parent().and_then(Path::parent).unwrap();
-    let program = target.join("examples/agent");
-    assert!(
-        program.exists(),
-        "{} is not built: cargo build -p roadstead-agent --examples",
-        program.display()
-    );
-    program
+    test.ancestors()
+        .map(|directory| directory.join("examples/agent"))
+        .find(|program| program.is_file())
+        .expect("the agent is built: cargo build -p roadstead-agent --examples")
 }
 
 /// Polls `condition` until it is true.

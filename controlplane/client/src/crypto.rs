@@ -1,4 +1,4 @@
-//! Selects the cryptography of every TLS connection.
+//! Selects the cryptography of every TLS connection and certificate.
 
 use rustls::crypto::{CryptoProvider, ring};
 
@@ -16,4 +16,12 @@ pub fn provider() -> CryptoProvider {
 pub fn install() {
     // An error means that it is installed already.
     let _ = provider().install_default();
+}
+
+/// Generates a P-256 key. ACME accounts need that curve, and every TLS client supports it.
+///
+/// # Errors
+/// Fails if the system has no randomness.
+pub fn generate_key() -> Result<rcgen::KeyPair, rcgen::Error> {
+    rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
 }

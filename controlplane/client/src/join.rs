@@ -130,7 +130,7 @@ async fn exchange(
     authority_digest: [u8; 32],
     call: impl AsyncFnOnce(JoinClient, Vec<u8>) -> Result<tonic::Response<JoinResponse>, Status>,
 ) -> Result<Joined, JoinError> {
-    let key = rcgen::KeyPair::generate()?;
+    let key = crate::crypto::generate_key()?;
     let request = rcgen::CertificateParams::default().serialize_request(&key)?;
     let channel = connect(endpoint, authority_digest).await?;
     let response = call(JoinClient::new(channel), request.der().to_vec()).await;

@@ -47,7 +47,7 @@ pub(crate) fn create_authority(
     control_plane_id: &str,
     lifetime: Duration,
 ) -> Result<Authority, PkiError> {
-    let key = KeyPair::generate()?;
+    let key = roadstead_client::crypto::generate_key()?;
     Ok(Authority {
         certificate: authority_params(control_plane_id, lifetime)
             .self_signed(&key)?
@@ -58,7 +58,10 @@ pub(crate) fn create_authority(
 
 /// Creates a successor to the current CA.
 pub(crate) fn rotation(state: &ClusterState, lifetime: Duration) -> Result<TrustChange, PkiError> {
-    let (key, number) = (KeyPair::generate()?, state.trust.number() + 1);
+    let (key, number) = (
+        roadstead_client::crypto::generate_key()?,
+        state.trust.number() + 1,
+    );
     let params = authority_params(
         &format!("{} {number}", state.identity.control_plane_id),
         lifetime,
@@ -110,7 +113,7 @@ pub(crate) fn issue(
     holder: &Holder,
     lifetime: Duration,
 ) -> Result<Credentials, PkiError> {
-    let key = KeyPair::generate()?;
+    let key = roadstead_client::crypto::generate_key()?;
     Ok(Credentials {
         certificate: sign(state, &key, holder, lifetime)?,
         authority: state.trusted_authorities().unwrap_or_default(),
@@ -125,7 +128,7 @@ pub(crate) fn issue_for_names(
     subject: &str,
     names: &[String],
 ) -> Result<(String, String), PkiError> {
-    let key = KeyPair::generate()?;
+    let key = roadstead_client::crypto::generate_key()?;
     let mut params = for_names(names.to_vec(), subject, YEAR)?;
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     Ok((

@@ -30,7 +30,9 @@ pub fn parse(text: &str) -> Result<Value, String> {
 /// # Errors
 /// Reports an error with its line and column.
 pub fn parse_template(text: &str) -> Result<Value, String> {
-    let mut documents = parse_documents(text, Dialect::Template)?;
+    let mut documents = parse_documents(text, Dialect::Template).or_else(|error| {
+        parse_documents(&repair::repair(text), Dialect::Template).map_err(|_| error)
+    })?;
     Ok(documents.pop().unwrap_or(Value::Null))
 }
 

@@ -5,7 +5,7 @@ use std::error::Error;
 use std::io;
 use std::sync::Arc;
 
-use rcgen::{CertificateParams, CustomExtension, KeyPair};
+use rcgen::{CertificateParams, CustomExtension};
 use roadstead_proto::lb::TlsChallenge;
 use rustls::ServerConfig;
 use rustls::crypto::CryptoProvider;
@@ -69,7 +69,7 @@ fn proof(
     let mut wanted = CertificateParams::new([challenge.domain.clone()])?;
     let digest = Sha256::digest(&challenge.key_authorization);
     wanted.custom_extensions = vec![CustomExtension::new_acme_identifier(&digest)];
-    let key = KeyPair::generate()?;
+    let key = roadstead_client::crypto::generate_key()?;
     let chain = vec![wanted.self_signed(&key)?.der().clone()];
     let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
     // `with_single_cert` would refuse the critical extension.

@@ -18,7 +18,7 @@ use rtnetlink::packet_route::route::{
 use super::Interfaces;
 use super::topology::Topology;
 use crate::network::NetworkError;
-use crate::network::link::{Links, failed, has_errno};
+use crate::network::link::{Links, collect, failed, has_errno};
 
 /// Marks the agent's routes, as in `ip route show proto 82`. No routing daemon has this number.
 const PROTOCOL: u8 = 82;
@@ -97,24 +97,30 @@ impl Routes {
             own: BTreeSet::new(),
             others: Vec::new(),
         };
-        let all = links
-            .handle
-            .route()
-            .dump()
-            .match_family(AddressFamily::Inet);
-        let read = all.execute().try_for_each(|message| {
-            if u8::from(message.header.protocol) == PROTOCOL
+        let classify = |message: RouteMessage| {
+            let is_own = u8::from(message.header.protocol) == PROTOCOL
                 && message
                     .attributes
-                    .contains(&RouteAttribute::Priority(metric))
-            {
-                routes.own.insert(parse(&message));
-            } else if message.header.kind == RouteType::Unicast {
-                routes.others.push(parse(&message));
-            }
-            ready(Ok(()))
+                    .contains(&RouteAttribute::Priority(metric));
+            let is_relevant = is_own || message.header.kind == RouteType::Unicast;
+            ready(Ok(is_relevant.then(|| (is_own, parse(&message)))))
+        };
+        let all = collect(|| {
+            links
+                .handle
+                .route()
+                .dump()
+                .match_family(AddressFamily::Inet)
+                .execute()
+                .try_filter_map(classify)
         });
-        read.await.map_err(failed("list the routes"))?;
+        for (is_own, route) in all.await.map_err(failed("list the routes"))? {
+            if is_own {
+                routes.own.insert(route);
+            } else {
+                routes.others.push(route);
+            }
+        }
         Ok(routes)
     }
 
@@ -215,25 +221,23 @@ pub(super) async fn holder(
         IpAddr::V4(own) if !own.is_loopback() => own,
         IpAddr::V4(_) | IpAddr::V6(_) => return Ok(None),
     };
-    let found = links
-        .handle
-        .address()
-        .dump()
-        .match_family(AddressFamily::Inet)
-        .execute()
-        .try_filter(|message| {
-            ready(
-                message
-                    .attributes
-                    .contains(&AddressAttribute::Local(address)),
-            )
-        });
-    let found: Vec<_> = found
-        .try_collect()
-        .await
-        .map_err(failed("list the addresses"))?;
-    Ok(found
+    let all = collect(|| {
+        links
+            .handle
+            .address()
+            .dump()
+            .match_family(AddressFamily::Inet)
+            .execute()
+    })
+    .await;
+    Ok(all
+        .map_err(failed("list the addresses"))?
         .into_iter()
+        .filter(|message| {
+            message
+                .attributes
+                .contains(&AddressAttribute::Local(address))
+        })
         .flat_map(|message| message.attributes)
         .find_map(|attribute| match attribute {
             AddressAttribute::Label(name) if name != "lo" => Some((own, name)),

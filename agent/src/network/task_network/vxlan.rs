@@ -19,7 +19,7 @@ use rtnetlink::{LinkVxlan, NeighbourMessageBuilder};
 
 use super::topology::Topology;
 use crate::network::NetworkError;
-use crate::network::link::{Links, failed, hardware_address, has_errno};
+use crate::network::link::{Links, collect, failed, hardware_address, has_errno};
 
 /// Avoids flannel's VNI (1) and Docker's (4096 and above).
 pub(super) const NETWORK_IDENTIFIER: u32 = 82;
@@ -70,13 +70,11 @@ pub(super) async fn keep_peers(
             (address, hardware_address(peer.host.gateway))
         });
         let mut missing: BTreeSet<_> = entries.collect();
-        let found = neighbours.dump().match_family(family).execute();
-        let found = found.try_filter(|neighbour| ready(neighbour.header.ifindex == index));
-        for message in found
-            .try_collect::<Vec<_>>()
-            .await
-            .map_err(failed("list the neighbours"))?
-        {
+        let found = collect(|| {
+            let all = neighbours.dump().match_family(family).execute();
+            all.try_filter(move |neighbour| ready(neighbour.header.ifindex == index))
+        });
+        for message in found.await.map_err(failed("list the neighbours"))? {
             if entry(&message).is_some_and(|entry| !missing.remove(&entry)) {
                 match neighbours.del(message).execute().await {
                     Err(error) if has_errno(&error, Errno::ENOENT) => {}

@@ -39,7 +39,7 @@ pub async fn login(
     });
     let begun = begun.await.map_err(refused)?.into_inner();
 
-    let key = rcgen::KeyPair::generate()?;
+    let key = crate::crypto::generate_key()?;
     let signing = rcgen::CertificateParams::default().serialize_request(&key)?;
     let mut request = FinishLoginRequest {
         device_code: begun.device_code.clone(),

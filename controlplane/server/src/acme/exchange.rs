@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rcgen::{CertificateParams, DistinguishedName, KeyPair};
+use rcgen::{CertificateParams, DistinguishedName};
 use roadstead_core::Timestamp;
 use roadstead_core::state::document::acme::{Account, Challenge, Method, Order};
 use serde_json::json;
@@ -39,7 +39,7 @@ impl Orders {
             .await;
         proven.map_err(|why| format!("{}: {why}", method.name()))?;
 
-        let key = KeyPair::generate()?;
+        let key = roadstead_client::crypto::generate_key()?;
         let mut wanted = CertificateParams::new(order.domains.clone())?;
         wanted.distinguished_name = DistinguishedName::new();
         let request = json!({"csr": encode(wanted.serialize_request(&key)?.der())});

@@ -1,4 +1,4 @@
-//! Rewrites YAML that Compose accepts and YAML 1.2 forbids. Line numbers do not change.
+//! Rewrites YAML that Compose or CloudFormation accepts and YAML 1.2 forbids. Line numbers do not change.
 //!
 //! Compose ignores indentation inside brackets and quotes. It also accepts a comment without a space before it, `\'` in
 //! double quotes, and a bare `-` in brackets.

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-use rcgen::KeyPair;
 use roadstead_client::crypto;
 use roadstead_core::state::document::acme::{Account, DnsOrder, Order};
 use roadstead_core::state::document::zone::is_in;
@@ -39,7 +38,7 @@ pub(super) async fn register(
         );
         return Err(refused(why).into());
     }
-    let key = KeyPair::generate().map_err(no_key)?.serialize_der();
+    let key = crypto::generate_key().map_err(no_key)?.serialize_der();
     let client = Client::connect(
         directory,
         request.ca_bundle.as_deref(),
@@ -112,10 +111,12 @@ pub(super) async fn request(
     if let Some(known) = orders.iter().find(is_same) {
         return Ok(answer(known));
     }
-    let made = rcgen::generate_simple_self_signed(domains.clone()).map_err(no_key)?;
+    let key = crypto::generate_key().map_err(no_key)?;
+    let made =
+        rcgen::CertificateParams::new(domains.clone()).and_then(|params| params.self_signed(&key));
     let (pem, key) = (
-        made.cert.pem(),
-        made.signing_key.serialize_pem().into_bytes(),
+        made.map_err(no_key)?.pem(),
+        key.serialize_pem().into_bytes(),
     );
     let said =
         certificate::read(pem.as_bytes(), &key, &[], &crypto::provider(), now).map_err(no_key)?;
