@@ -62,7 +62,8 @@ pub enum ServerError {
         marker: PathBuf,
     },
     #[error(
-        "server {0} was removed from the control plane. To use this host as a server again, run `roadstead-provision --remove server`, and join it again"
+        "server {0} was removed from the control plane. After a recovery or a restore, its data directory may have newer writes than the \
+         control plane, so copy it first. Then run `roadstead-provision --remove server`, and join the host again"
     )]
     Revoked(u64),
     #[error(transparent)]

@@ -65,7 +65,7 @@ async fn the_leader_is_removed_from_the_host_of_another_server() -> anyhow::Resu
     let other = (leader + 1) % SERVERS.len();
     let remove = ["server", "delete", &id.to_string()];
     hosts.host(other).ctl(&remove, "")?;
-    // The removed server may not know that it was removed.
+    hosts.host(leader).expect_revoked_server().await?;
     let client = hosts.client_of(other)?;
     eventually(DEADLINE, "two members", async || {
         let left = client.members().await?;

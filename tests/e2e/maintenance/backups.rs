@@ -210,7 +210,7 @@ async fn a_survivor_says_what_may_be_lost_and_goes_on_alone() -> anyhow::Result<
     ctl(&hosts[survivor], "cluster create afterwards")?;
     hosts.host(lost[1]).role(Role::Server)?.start_again()?;
     for host in lost {
-        hosts.host(host).lose_server()?;
+        hosts.host(host).expect_revoked_server().await?;
     }
     hosts.add_servers(survivor, &lost).await?;
     until_healthy(&hosts[lost[0]], 6).await?;

@@ -130,6 +130,18 @@ impl Host {
         Ok(fs::remove_dir_all(self.data_directory("controlplane"))?)
     }
 
+    /// Waits until the server has noticed its revocation, and then deletes its data.
+    ///
+    /// # Errors
+    /// Fails unless it exits with the code after which systemd does not restart it.
+    pub async fn expect_revoked_server(&mut self) -> anyhow::Result<()> {
+        let server = self.role(Role::Server)?;
+        let status = server.ended(std::time::Duration::from_secs(30)).await?;
+        anyhow::ensure!(status.code() == Some(64), "{status}: {}", server.log_tail());
+        self.roles.remove(&Role::Server);
+        Ok(fs::remove_dir_all(self.data_directory("controlplane"))?)
+    }
+
     /// Joins the control plane with an empty data directory, and starts the server.
     ///
     /// # Errors

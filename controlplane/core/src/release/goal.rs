@@ -30,7 +30,7 @@ pub fn succession(running: &Release, goal: Goal<'_>) -> Succession {
 
     if running.restores.is_some() {
         let is_repeated = goal.restores == running.restores
-            && !goal.variables.iter().any(is_rotation)
+            && goal.variables.iter().all(|change| change.secret.is_none())
             && (running.ignores_errors || !goal.ignores_errors);
         return match goal.restores {
             None => Succession::Wait,

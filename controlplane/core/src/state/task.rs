@@ -352,9 +352,11 @@ impl ClusterState {
             || instance.is_some_and(|instance| instance.agent_connected)
     }
 
-    /// Returns whether a release or a schedule still waits for its task. On a lost host, the request to stop ends the wait.
+    /// Returns whether a release or a schedule still waits for its task. On a lost host, only a user can end the wait, because the task
+    /// may still run.
     pub(crate) fn is_awaited(&self, task: &Task) -> bool {
-        !task.stopped() && self.can_report_stop(task)
+        !task.stopped()
+            && (self.can_report_stop(task) || task.stop_code != Some(StopCode::UserInitiated))
     }
 
     /// Describes an awaited task whose host is lost, with the next step.

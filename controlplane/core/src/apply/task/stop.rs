@@ -54,6 +54,8 @@ impl ClusterState {
                 if failed {
                     self.note_failed_checks(id, reason, at);
                 }
+            } else if code == StopCode::UserInitiated {
+                self.give_up(id);
             }
         }
         if matches!(
@@ -67,6 +69,19 @@ impl ClusterState {
             .chain(cancelled)
             .map(Event::TaskStopRequested)
             .collect())
+    }
+
+    /// A user's stop ends the wait for a job on a lost host, even if its time limit has asked for a stop first.
+    fn give_up(&mut self, id: &TaskId) {
+        let task = &self.tasks[id];
+        let is_lost_job = task.service.is_none() && self.unknown_outcome(task).is_some();
+        if let Some(task) = self
+            .tasks
+            .get_mut(id)
+            .filter(|_| is_lost_job && self.settings.has_safe_defaults)
+        {
+            Arc::make_mut(task).stop_code = Some(StopCode::UserInitiated);
+        }
     }
 
     fn fails_checks(&self, id: &TaskId, at: Timestamp) -> bool {

@@ -76,6 +76,17 @@ async fn a_job_on_a_lost_host_is_a_problem_until_its_task_is_stopped() {
     };
     api.write(lose).await.unwrap();
 
+    // A time limit does not end the wait.
+    let stop = |code| Command::StopTasks {
+        tasks: vec![job.id.clone()],
+        code,
+        reason: String::new(),
+        at: clock::now(),
+    };
+    api.write(stop(StopCode::EssentialContainerExited))
+        .await
+        .unwrap();
+
     let host = state.host_name(&job.container_instance);
     let waiting_for = fixture.get(&plan).await.waiting_for().to_owned();
     for text in [project_problems(&fixture).concat(), waiting_for] {
@@ -86,13 +97,7 @@ async fn a_job_on_a_lost_host_is_a_problem_until_its_task_is_stopped() {
         );
     }
 
-    let stop = Command::StopTasks {
-        tasks: vec![job.id.clone()],
-        code: StopCode::UserInitiated,
-        reason: String::new(),
-        at: clock::now(),
-    };
-    api.write(stop).await.unwrap();
+    api.write(stop(StopCode::UserInitiated)).await.unwrap();
     // No agent reports the stop.
     let mut states = api.node.watch();
     let has_failed = states.wait_for(|state| {

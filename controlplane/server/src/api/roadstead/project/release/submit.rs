@@ -79,6 +79,7 @@ pub(in crate::api) async fn start(
     }
     let submission = Box::pin(Submission::prepare(api, &mut request, policy)).await?;
     if let Some((id, Succession::Join)) = &submission.running
+        && submission.rejection.is_none()
         && let Some(release) = state.releases.get(id)
     {
         return Ok(ReleasePlan {
