@@ -108,11 +108,19 @@ pub(super) fn new_check(group: &str) -> Difference {
 
 /// Returns whether a change gives one of a service's target groups a check that its tasks might not pass.
 fn changes_check(change: &Change, file: &CreateServiceRequest) -> bool {
-    matches!(change.action, Action::ModifyTargetGroup(_))
+    let Action::ModifyTargetGroup(request) = &change.action else {
+        return false;
+    };
+    // A file's request also has the unchanged fields that the file declares.
+    let has_field = request.health_check_path.is_some()
+        || request.matcher.is_some()
+        || request.health_check_protocol.is_some()
+        || request.health_check_port.is_some();
+    has_field
         && change
             .fields
             .iter()
-            .any(|fields| has_check(&fields.changed))
+            .all(|fields| has_check(&fields.changed))
         && file
             .load_balancers
             .iter()

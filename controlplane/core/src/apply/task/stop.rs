@@ -55,7 +55,7 @@ impl ClusterState {
                     self.note_failed_checks(id, reason, at);
                 }
             } else if code == StopCode::UserInitiated {
-                self.give_up(id);
+                self.end_wait_for_lost_job(id);
             }
         }
         if matches!(
@@ -72,7 +72,7 @@ impl ClusterState {
     }
 
     /// A user's stop ends the wait for a job on a lost host, even if its time limit has asked for a stop first.
-    fn give_up(&mut self, id: &TaskId) {
+    fn end_wait_for_lost_job(&mut self, id: &TaskId) {
         let task = &self.tasks[id];
         let is_lost_job = task.service.is_none() && self.unknown_outcome(task).is_some();
         if let Some(task) = self
