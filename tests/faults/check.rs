@@ -1,6 +1,7 @@
 //! Pure functions from a history to the guarantees that it violates. Each has a test with a planted violation.
 
 mod capacity;
+mod goals;
 mod operation;
 mod traffic;
 mod views;
@@ -20,6 +21,7 @@ pub(crate) enum Guarantee {
     IndependentTraffic,
     TrueViews,
     KeptPlace,
+    KeptGoal,
     CompleteLogs,
     NoCrash,
     Convergence,
@@ -43,6 +45,7 @@ impl Guarantee {
                 "Guarantee 8: all views agree, and each incident reaches a person once"
             }
             Self::KeptPlace => "Guarantee 10: a task within its reservation keeps its place",
+            Self::KeptGoal => "A rollback or a rotation reaches its goal, and every wait ends",
             Self::CompleteLogs => "Logs have each line once",
             Self::NoCrash => "A role does not exit by itself",
             Self::Convergence => "The cluster converges after the faults",
@@ -87,6 +90,7 @@ pub(crate) fn all(history: &History) -> Vec<Violation> {
         views::notifications,
         views::agreement,
         capacity::places,
+        goals::outcomes,
         operation::logs,
         operation::exits,
         operation::resources,

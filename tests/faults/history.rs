@@ -87,6 +87,16 @@ pub(crate) struct Release {
     pub missing: Vec<String>,
 }
 
+/// An accepted rollback or rotation that another command has overlapped.
+#[derive(Debug, Clone)]
+pub(crate) struct Goal {
+    pub at: Time,
+    pub commands: String,
+    /// The final status of its release. It is `RUNNING` if the project's releases did not end, although no problem was listed.
+    pub status: String,
+    pub is_reached: bool,
+}
+
 #[derive(Debug, Clone)]
 pub(crate) struct FailedRequest {
     pub span: Span,
@@ -136,6 +146,7 @@ pub(crate) struct History {
     /// The volumes that could not be recovered after their deletion.
     pub unrecoverable: Vec<(Time, String)>,
     pub releases: Vec<Release>,
+    pub goals: Vec<Goal>,
     pub failed_requests: Vec<FailedRequest>,
     pub notifications: Vec<Notification>,
     /// The reasons in `ctl status`, each with the time at which it appeared.

@@ -31,7 +31,7 @@ use check::{Guarantee, Violation};
 use history::{History, seconds};
 use schedule::{BALANCERS, HOSTS};
 use testbed::{Testbed, block_on};
-use work::{neighbours, on_call, postgres, project, stack, state, volumes, web};
+use work::{neighbours, on_call, operators, postgres, project, stack, state, volumes, web};
 
 const SHOWN_PER_GUARANTEE: usize = 3;
 
@@ -188,6 +188,7 @@ fn run(testbed: &Testbed, options: &Options, logs: &Path) -> anyhow::Result<Vec<
             Ipv4Addr::new(a, b, c, 1),
             listener.local_addr()?.port()
         ))?;
+        operators::deploy(testbed, "first")?;
         if options.fills_hosts {
             neighbours::create(testbed)?;
         }
@@ -258,6 +259,7 @@ fn work_under_faults(testbed: &Testbed, options: &Options, witness: &Path) -> an
         Box::new(|| web::change(testbed)),
         Box::new(|| stack::change(testbed)),
         Box::new(|| project::change(testbed, witness)),
+        Box::new(|| operators::change(testbed)),
         Box::new(|| maintenance::take_backups(testbed)),
     ];
     workers.extend(

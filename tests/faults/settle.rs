@@ -11,7 +11,7 @@ use crate::client::{self, Attempt, Failure, items, text};
 use crate::history::seconds;
 use crate::schedule::{AGENTS, BALANCERS, SERVERS};
 use crate::testbed::{Testbed, retry};
-use crate::work::{aws, project, stack, volumes, web};
+use crate::work::{aws, operators, project, stack, volumes, web};
 
 const TIMEOUT: Duration = Duration::from_mins(4);
 
@@ -32,6 +32,7 @@ pub(crate) fn converge(testbed: &Testbed, port: u16) -> Attempt<()> {
             .try_for_each(|name| volumes::repair(testbed, name))
     })?;
     retry(TIMEOUT, || project::repair(testbed))?;
+    retry(TIMEOUT, || operators::deploy(testbed, "last"))?;
     stack::remove(testbed, TIMEOUT)?;
     retry(TIMEOUT, || is_converged(testbed, port))?;
     plant_a_stuck_service(testbed, port)

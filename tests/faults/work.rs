@@ -2,6 +2,7 @@
 
 pub(crate) mod neighbours;
 pub(crate) mod on_call;
+pub(crate) mod operators;
 pub(crate) mod postgres;
 pub(crate) mod project;
 pub(crate) mod stack;

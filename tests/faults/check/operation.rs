@@ -148,7 +148,14 @@ pub(super) fn progress(history: &History) -> Vec<Violation> {
         })
     };
     [
-        "state:", "web:", "volume:", "project:", "stack:", "on call:", "fault:",
+        "state:",
+        "web:",
+        "volume:",
+        "project:",
+        "stack:",
+        "on call:",
+        "operators:",
+        "fault:",
     ]
     .into_iter()
     .filter_map(too_little)
@@ -278,6 +285,7 @@ mod tests {
             "project: a",
             "stack: a",
             "on call: a",
+            "operators: a",
             "fault: a",
         ];
         let mut history = History {
