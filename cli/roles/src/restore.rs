@@ -16,7 +16,7 @@ use super::controlplane::{DEFAULT_DATA_DIR, saved_settings};
 use super::{absolute, agent, data_dir, dev};
 
 /// Directory entries that are not control plane state, and are left in place.
-const KEPT: [&str; 3] = ["ctl.pid", "lost+found", "before-restore-"];
+const KEPT: [&str; 3] = ["ctl.pid", "lost+found", backup::REPLACED_PREFIX];
 
 /// Where a backup is restored to.
 #[derive(Debug, clap::Args)]
@@ -228,7 +228,7 @@ fn fill(
     if !before.is_empty() {
         // Verify the backup before moving anything.
         backup.read(backup::verify)?;
-        let named = |time| directory.join(format!("before-restore-{time}"));
+        let named = |time| directory.join(format!("{}{time}", backup::REPLACED_PREFIX));
         let mut aside = named(humantime::format_rfc3339_seconds(SystemTime::now()));
         if aside.exists() {
             aside = named(humantime::format_rfc3339_micros(SystemTime::now()));

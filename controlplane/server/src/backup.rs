@@ -56,6 +56,8 @@ pub use restore::{Contents, Restored, inspect, original, restore, verify};
 
 /// A data directory with this file is a [rehearsal](Config::is_rehearsal).
 pub const REHEARSAL_MARKER: &str = "is-a-rehearsal";
+/// A restore moves the control plane that it replaces to a subdirectory whose name starts with this.
+pub const REPLACED_PREFIX: &str = "before-restore-";
 
 /// Maximum bytes per message.
 const PIECE: usize = 1 << 20;

@@ -185,6 +185,7 @@ try:
         a_backup_fills_no_disk()
         gaps_are_named()
         images_and_volumes_are_restored_separately()
+        ctl("backup state.backup")
         later = told("task run stay")["tasks"][0]["taskArn"].split("/")[-1]
         eventually("the later task", lambda: told(f"task describe {later}")["tasks"][0]["lastStatus"] == "RUNNING")
         refused("restore all.backup --data-dir first --replace", "stop `ctl dev` first")
@@ -195,6 +196,13 @@ try:
     with dev("first"):
         eventually("ctl dev", is_up)
         assert "hunter2 kept" in output_of("read")
+    # A backup without images gets them from the disk.
+    assert told("backup verify state.backup")["missingBlobs"] > 0
+    assert "are not included" not in ctl("restore state.backup --data-dir first --replace")
+    with dev("first"):
+        eventually("ctl dev", is_up)
+        eventually("a backup with the images", lambda: attempt("backup again.backup --registry").returncode == 0)
+        assert told("backup verify again.backup")["missingBlobs"] == 0
     ctl("dev down --data-dir first")
 
     # As Notepad saves it.

@@ -181,7 +181,7 @@ fn unpack(
         manifest,
         state,
         mut contents,
-        blobs,
+        mut blobs,
         sealing_key,
         ..
     } = unpacking;
@@ -196,10 +196,13 @@ fn unpack(
         .blobs
         .iter()
         .filter(|(_, blob)| blob.references > 0 && !blob.is_in_bucket());
-    contents.missing_blobs = needed
-        .filter(|(digest, blob)| !blobs.contains(&blob.id(digest)))
-        .count();
+    let mut missing = Vec::from_iter(needed.map(|(digest, blob)| blob.id(digest)));
+    missing.retain(|blob| !blobs.contains(blob));
     contents.blobs = blobs.len();
+    if let Some(directory) = data_dir {
+        blobs.extend(take_surviving(directory, &mut missing)?);
+    }
+    contents.missing_blobs = missing.len();
     let mut digests = BTreeSet::from_iter(blobs.into_iter().map(|blob| blob.digest));
     // An empty blob has no entry.
     let empty = state
@@ -241,6 +244,31 @@ fn unpack(
             ..OfflineState::default()
         },
     ))
+}
+
+/// Links the missing blobs that a replaced control plane has left on this disk, and takes them from the list.
+fn take_surviving(directory: &Path, missing: &mut Vec<BlobId>) -> io::Result<Vec<BlobId>> {
+    let path =
+        |root: &Path, blob: &BlobId| Disk::new(&root.join("registry")).path(&blob.to_string());
+
+    let mut taken = Vec::new();
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        if !entry
+            .file_name()
+            .to_string_lossy()
+            .starts_with(super::REPLACED_PREFIX)
+        {
+            continue;
+        }
+        for blob in missing.extract_if(.., |blob| path(&entry.path(), blob).is_file()) {
+            let link = path(directory, &blob);
+            link.parent().map(fs::create_dir_all).transpose()?;
+            fs::hard_link(path(&entry.path(), &blob), link)?;
+            taken.push(blob);
+        }
+    }
+    Ok(taken)
 }
 
 #[derive(Default)]
