@@ -85,9 +85,14 @@ impl Server {
                 .expect("the server stops in order");
 
             // Raft's thread closes the log in the background. Until then, the next start would find it locked.
-            let log = std::fs::File::open(self.config.data_dir.join("log.redb"));
-            let locked = tokio::task::spawn_blocking(|| log?.lock()).await;
-            locked.expect("no panic").expect("the server has a log");
+            let (log, until) = (
+                self.config.data_dir.join("log.redb"),
+                Instant::now() + DEADLINE,
+            );
+            while let Err(error) = redb::ReadOnlyDatabase::open(&log) {
+                assert!(Instant::now() < until, "{error}");
+                tokio::task::yield_now().await;
+            }
         }
     }
 
