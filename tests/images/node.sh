@@ -17,5 +17,7 @@ online micromamba create --quiet --yes --prefix "$root/opt/node" --channel conda
 rm -rf "${root:?}"/opt/node/{conda-meta,include,share,lib/node_modules,lib/*.a}
 online npm install --loglevel error --no-audit --no-fund --no-save --ignore-scripts --omit optional --prefix "$root" \
     socket.io@4.8.4 @grpc/grpc-js@1.14.7 @grpc/proto-loader@0.8.1 statsd@0.9.0
+# statsd's last release logs with a function that Node.js has removed.
+sed -i '1a require("node:util").log = console.log;' "$root/node_modules/statsd/stats.js"
 
 "$here/save.sh" "$root" "$1" node:26 '{"Env": ["PATH=/opt/node/bin:/usr/bin:/bin"]}'
