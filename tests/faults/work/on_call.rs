@@ -74,6 +74,7 @@ fn next_step(reason: &str, has_time: bool) -> Option<&str> {
         let is_complete = !command.contains(|letter: char| letter.is_ascii_uppercase());
         is_complete
             && (command.starts_with("volume use ")
+                || *command == "backup key"
                 || command.ends_with(" --acknowledge")
                 || has_time && command.starts_with("volume snapshot "))
     })
