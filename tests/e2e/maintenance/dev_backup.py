@@ -198,6 +198,9 @@ try:
         assert "hunter2 kept" in output_of("read")
     # A backup without images gets them from the disk.
     assert told("backup verify state.backup")["missingBlobs"] > 0
+    # An interrupted restore has left a part of each blob.
+    for path in glob.glob("first/server/registry/blobs/*"):
+        os.truncate(path, 1)
     assert "are not included" not in ctl("restore state.backup --data-dir first --replace")
     with dev("first"):
         eventually("ctl dev", is_up)

@@ -196,8 +196,8 @@ fn unpack(
         .blobs
         .iter()
         .filter(|(_, blob)| blob.references > 0 && !blob.is_in_bucket());
-    let mut missing = Vec::from_iter(needed.map(|(digest, blob)| blob.id(digest)));
-    missing.retain(|blob| !blobs.contains(blob));
+    let mut missing = Vec::from_iter(needed.map(|(digest, blob)| (blob.id(digest), blob.size)));
+    missing.retain(|(blob, _)| !blobs.contains(blob));
     contents.blobs = blobs.len();
     if let Some(directory) = data_dir {
         blobs.extend(take_surviving(directory, &mut missing)?);
@@ -247,7 +247,9 @@ fn unpack(
 }
 
 /// Links the missing blobs that a replaced control plane has left on this disk, and takes them from the list.
-fn take_surviving(directory: &Path, missing: &mut Vec<BlobId>) -> io::Result<Vec<BlobId>> {
+///
+/// Each blob comes with its size, because an interrupted restore can leave a part of one.
+fn take_surviving(directory: &Path, missing: &mut Vec<(BlobId, u64)>) -> io::Result<Vec<BlobId>> {
     let path =
         |root: &Path, blob: &BlobId| Disk::new(&root.join("registry")).path(&blob.to_string());
 
@@ -261,7 +263,10 @@ fn take_surviving(directory: &Path, missing: &mut Vec<BlobId>) -> io::Result<Vec
         {
             continue;
         }
-        for blob in missing.extract_if(.., |blob| path(&entry.path(), blob).is_file()) {
+        let is_whole = |(blob, size): &mut (BlobId, u64)| {
+            fs::metadata(path(&entry.path(), blob)).is_ok_and(|file| file.len() == *size)
+        };
+        for (blob, _) in missing.extract_if(.., is_whole) {
             let link = path(directory, &blob);
             link.parent().map(fs::create_dir_all).transpose()?;
             fs::hard_link(path(&entry.path(), &blob), link)?;
