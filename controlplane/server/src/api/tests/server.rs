@@ -36,9 +36,15 @@ pub(super) struct Server {
 impl Server {
     /// Returns when the server leads and has the cluster `default`.
     pub(super) async fn start() -> Self {
+        Self::start_with(|_| {}).await
+    }
+
+    pub(super) async fn start_with(configure: fn(&mut Config)) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let data = directory.path().to_owned();
-        let config = Arc::new(Config::new(1, data.clone(), data.join("socket")));
+        let mut config = Config::new(1, data.clone(), data.join("socket"));
+        configure(&mut config);
+        let config = Arc::new(config);
         let node = Arc::new(Node::start(&config).await.unwrap());
         let (keys, stop) = (
             Arc::new(sealing::Store::new(&data)),

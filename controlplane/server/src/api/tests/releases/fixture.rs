@@ -158,7 +158,9 @@ impl File {
 impl Fixture {
     pub(super) async fn start() -> Self {
         Self {
-            server: Server::start().await,
+            // The host sends no heartbeats, and a job fails if it starts while the host is disconnected.
+            server: Server::start_with(|config| config.agent_timeout = Duration::from_hours(1))
+                .await,
             holds_slow_tasks: Cell::new(true),
         }
     }
@@ -174,6 +176,13 @@ impl Fixture {
         user: &Principal,
         file: File,
     ) -> Result<ReleasePlan, Status> {
+        // A service waits for a host, but a job fails without one.
+        if file.0["spec"]["jobs"].is_array()
+            && let Some(host) = registration(&self.server.api.newest())
+        {
+            self.server.api.write(host).await.unwrap();
+        }
+
         let response = self
             .server
             .grpc_as(
@@ -393,13 +402,22 @@ pub(super) fn tag<'a>(state: &'a ClusterState, task: &Task) -> &'a str {
     image.rsplit(':').next().unwrap()
 }
 
-/// Registers the host when it lacks a capability. It sends no heartbeats, so also whenever it counts as disconnected.
+/// Registers the host when it lacks a capability or is disconnected. It has the capabilities of jobs from the start.
 pub(super) fn registration(state: &ClusterState) -> Option<Command> {
     let required = state
         .task_definitions
         .values()
         .flat_map(|definition| definition.requirements());
-    let required = Vec::from_iter(required.map(|requirement| requirement.attribute.to_owned()));
+    let for_jobs = [
+        "roadstead.capability.advanced-parameters",
+        "roadstead.capability.extensions",
+    ];
+    let required = Vec::from_iter(
+        required
+            .map(|requirement| requirement.attribute)
+            .chain(for_jobs)
+            .map(str::to_owned),
+    );
     let mut hosts = state.container_instances.values();
     if hosts.any(|host| {
         host.agent_connected && required.iter().all(|name| host.attribute(name).is_some())

@@ -251,7 +251,7 @@ async fn measure(fixture: &Fixture, size: usize) -> BTreeMap<String, (Work, f64)
         let file = site(size - 2, &format!("app:{size}-{attempt}"), 0);
         let plan = fixture.submit(file).await.unwrap();
 
-        // The fixture's host has no session. If it took part, it would keep reconnecting, and each time cause a whole table.
+        // The fixture's host takes no part, because its own reads would count.
         let mut states = server.api.node.watch();
         let finished = states.wait_for(|state| !state.releases.has(ReleaseKey::Active));
         drop(
