@@ -8,6 +8,8 @@
 //! | `moving` | becomes healthy, with a different digest for each revision | |
 //! | any other | becomes healthy | exits with code 0 |
 
+mod file;
+
 use std::cell::Cell;
 use std::time::Duration;
 
@@ -23,136 +25,19 @@ use roadstead_core::state::task::{
     TaskStateChange, TaskTimes,
 };
 use roadstead_core::{ClusterState, Command};
-use roadstead_proto::console::{
-    GetReleaseRequest, Release, ReleasePlan, ReleaseRequest, releases_rpc,
-};
-use serde_json::{Value, json};
+use roadstead_proto::console::{GetReleaseRequest, Release, ReleasePlan, releases_rpc};
 use tokio::time::timeout;
 use tonic::Status;
 
 use crate::api::tests::server::Server;
 use crate::clock;
+pub(super) use file::File;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) struct Fixture {
     pub(super) server: Server,
     pub(super) holds_slow_tasks: Cell<bool>,
-}
-
-/// A request for the project `shop`, in the form that a Compose file gets.
-#[derive(Clone)]
-pub(super) struct File(pub(super) Value);
-
-impl File {
-    /// Each service is `NAME=IMAGE`.
-    pub(super) fn new(services: &str) -> Self {
-        let mut file = Self(
-            json!({"spec": {"project": {"name": "shop"}, "fromCompose": true, "up": true, "prune": true}}),
-        );
-        for (name, image) in services
-            .split_whitespace()
-            .map(|service| service.split_once('=').unwrap())
-        {
-            let breaker = json!({"enable": true, "rollback": true, "thresholdConfiguration": {"type": "COUNT", "value": 1}});
-            let settings = json!({"minReadySeconds": 0, "deploymentCircuitBreaker": breaker});
-            let service = json!({"serviceName": name, "taskDefinition": name, "desiredCount": 1, "deploymentConfiguration": settings});
-            file = file.definition(name, image).add("services", service);
-        }
-        file
-    }
-
-    pub(super) fn add(mut self, list: &str, item: Value) -> Self {
-        let list = self.0["spec"]
-            .as_object_mut()
-            .unwrap()
-            .entry(list)
-            .or_insert(json!([]));
-        list.as_array_mut().unwrap().push(item);
-        self
-    }
-
-    /// Sets a field by its JSON pointer.
-    pub(super) fn set(mut self, pointer: &str, value: Value) -> Self {
-        let (parent, field) = pointer.rsplit_once('/').unwrap();
-        self.0.pointer_mut(parent).unwrap()[field] = value;
-        self
-    }
-
-    pub(super) fn definition(self, family: &str, image: &str) -> Self {
-        let container = json!({"name": "app", "image": image, "memory": 16, "portMappings": [{"containerPort": 80}], "healthCheck": {"command": ["CMD", "true"]}});
-        self.add("taskDefinitions", json!({"family": family, "containerDefinitions": [container], "roadstead": {"optionalPorts": [1]}}))
-    }
-
-    pub(super) fn job(self, image: &str) -> Self {
-        self.definition("migrate", image)
-            .add("jobs", json!({"runTask": {"taskDefinition": "migrate"}}))
-    }
-
-    pub(super) fn after(self, name: &str, dependency: &str) -> Self {
-        self.add(
-            "dependencies",
-            json!({"name": name, "dependsOn": [dependency], "waitsFor": [dependency]}),
-        )
-    }
-
-    /// Gives the first service the volume `data`.
-    pub(super) fn volume(self) -> Self {
-        let volume = json!({"name": "data", "dockerVolumeConfiguration": {"scope": "shared", "autoprovision": true}});
-        self.set("/spec/taskDefinitions/0/volumes", json!([volume]))
-            .set(
-                "/spec/taskDefinitions/0/containerDefinitions/0/mountPoints",
-                json!([{"sourceVolume": "data", "containerPath": "/data"}]),
-            )
-    }
-
-    /// Publishes the first service on this port.
-    pub(super) fn port(self, port: u16, protocol: &str) -> Self {
-        let group = self.0["spec"]["services"][0]["serviceName"].clone();
-        let listener = json!({"Port": port, "Protocol": protocol, "DefaultActions": [{"Type": "forward", "TargetGroupArn": group}]});
-        self.add(
-            "targetGroups",
-            json!({"Name": group, "Protocol": protocol, "HealthCheckProtocol": protocol}),
-        )
-        .add(
-            "loadBalancers",
-            json!({"loadBalancer": {"Name": "shop"}, "listeners": [{"listener": listener}]}),
-        )
-        .set(
-            "/spec/services/0/loadBalancers",
-            json!([{"targetGroupArn": group, "containerName": "app", "containerPort": 80}]),
-        )
-    }
-
-    pub(super) fn rollback(number: Option<u32>) -> Self {
-        Self(json!({"rollback": {"project": "shop", "number": number}}))
-    }
-
-    /// Each change is `NAME=VALUE`, `secret:NAME=VALUE`, or `NAME` to unset it.
-    pub(super) fn variables(project: &str, changes: &str) -> Self {
-        let (mut set, mut unset) = (Vec::new(), Vec::new());
-        for change in changes.split_whitespace() {
-            match change.trim_start_matches("secret:").split_once('=') {
-                Some((name, value)) => set.push(
-                    json!({"name": name, "value": value, "secret": change.starts_with("secret:")}),
-                ),
-                None => unset.push(change),
-            }
-        }
-        Self(json!({"variables": {"project": project, "set": set, "unset": unset}}))
-    }
-
-    /// Adds the configuration that `ctl` derives from the files.
-    pub(super) fn source(self, source: &Value) -> Self {
-        self.set(
-            "/spec/configuration",
-            json!(json!({"source": source}).to_string()),
-        )
-    }
-
-    pub(super) fn request(self) -> ReleaseRequest {
-        serde_json::from_value(self.0).unwrap()
-    }
 }
 
 impl Fixture {
