@@ -80,8 +80,8 @@ pub struct Config {
     pub target_timeout: Duration,
     /// The idle timeout for connections to TCP listeners. Default 350 s, as in NLB.
     pub tcp_timeout: Duration,
-    /// The idle timeout for pooled target connections. Default 4 s, below the 5 s keep-alive timeout of Node.js and
-    /// Apache.
+    /// The idle timeout for pooled target connections. Default 3 s, below the 5 s keep-alive timeout of Node.js and
+    /// Apache. It also limits how long after the loss of a host a request can still be sent there.
     pub pool_timeout: Duration,
     /// The maximum number of idle connections per worker and target. Default 512.
     pub pool_size: usize,
@@ -117,7 +117,7 @@ impl Default for Config {
             connect_timeout: Duration::from_secs(10),
             target_timeout: Duration::from_secs(60),
             tcp_timeout: Duration::from_secs(350),
-            pool_timeout: Duration::from_secs(4),
+            pool_timeout: Duration::from_secs(3),
             pool_size: 512,
             stop_timeout: Duration::from_secs(30),
             handover_timeout: Duration::from_secs(300),

@@ -191,9 +191,15 @@ impl Target {
                 target = %self.address,
                 group = %self.group_context.group,
                 seconds = pause.as_secs(),
-                "ejected: consecutive requests failed; the target gets no requests for a while, unless the other targets are also failing"
+                "ejected: requests failed or could not connect; the target gets no requests for a while, unless the other targets are also failing"
             );
         }
+    }
+
+    /// Ejects the target without waiting for more failures.
+    pub(crate) fn eject(&self) {
+        self.performance.expect_failure();
+        self.has_failed();
     }
 
     /// Records a complete response.

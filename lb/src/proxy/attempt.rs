@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use http::{Method, request};
 use roadstead_http1::client::{ExchangeError, Outgoing, SendFailure};
 use roadstead_http1::{Clock, body};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tracing::debug;
 
 use super::TargetAnswer;
@@ -23,6 +23,8 @@ use crate::upstream::{Http2Answer, Http2Connection, Http2Request, TargetBody, co
 
 /// The maximum idle time of a pooled connection used for a request that cannot be retried.
 const MAX_IDLE_WITHOUT_RETRY: Duration = Duration::from_secs(1);
+/// A live host accepts a connection within this time, even if the first packet is lost and sent again after a second.
+const CONNECT_STALL: Duration = Duration::from_millis(1500);
 
 /// The attempts to send one request.
 pub(super) struct Attempts<'a> {
@@ -135,7 +137,7 @@ async fn send_http1(
         None => {
             let connecting = connect(target.address(), target.connector());
             // Boxed, because most requests do not need it.
-            match Box::pin(connected(responder, target, connecting)).await {
+            match Box::pin(connected(responder, target, tried, connecting)).await {
                 Ok(Ok(connection)) => connection,
                 Ok(Err(why)) => return Ok(tried.unreachable(ticket, why)),
                 Err(interrupted) => return Err(interrupt(ticket, interrupted)),
@@ -193,7 +195,7 @@ async fn send_http2(
         Some(connection) => connection,
         None => {
             let connecting = Http2Connection::connect(target.address(), target.connector());
-            match connected(responder, target, connecting).await {
+            match connected(responder, target, tried, connecting).await {
                 Ok(Ok(connection)) => {
                     let pool = target.http2_pool();
                     pool.share(client.worker, &connection, || target.is_draining());
@@ -269,14 +271,21 @@ async fn guard<F: Future>(
     .await
 }
 
-/// Connects within the connect timeout.
+/// Connects within the connect timeout, or gives up earlier in favour of another target.
 pub(super) async fn connected<T>(
     responder: &Responder,
     target: &Target,
+    tried: &RetryState,
     connecting: impl Future<Output = io::Result<T>>,
 ) -> Result<Result<T, Failure>, Interrupted> {
     let deadline = responder.client.shared.config.connect_timeout;
-    let connecting = timeout(deadline, connecting);
+    let connecting = timeout(deadline, async {
+        tokio::select! {
+            biased;
+            connection = connecting => connection,
+            () = stall(responder, target, tried) => Err(io::ErrorKind::TimedOut.into()),
+        }
+    });
     let connected = guard(&responder.progress.clock, target, connecting).await?;
     let connected = connected.unwrap_or_else(|_elapsed| Err(io::ErrorKind::TimedOut.into()));
     Ok(connected.map_err(|error| {
@@ -286,6 +295,26 @@ pub(super) async fn connected<T>(
             _ => Failure::Connect,
         }
     }))
+}
+
+/// Ejects a target that does not answer a connection, and returns if another target can take the request.
+///
+/// The control plane reports a lost host too, but not in time if its leader was on that host.
+async fn stall(responder: &Responder, target: &Target, tried: &RetryState) {
+    sleep(CONNECT_STALL).await;
+    target.eject();
+
+    let has_alternative = {
+        let (table, now) = (responder.client.shared.table.load(), Instant::now());
+        let mut targets = table
+            .group(target.group())
+            .into_iter()
+            .flat_map(|group| &group.targets);
+        targets.any(|other| tried.can_use(other, now) && !other.is_full())
+    };
+    if !has_alternative {
+        std::future::pending::<()>().await;
+    }
 }
 
 fn fail(mut ticket: Ticket, why: Failure) -> Refusal {

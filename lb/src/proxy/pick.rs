@@ -193,12 +193,7 @@ impl<'a> Search<'a> {
                 Action::Fixed(response) => return Err(rule::fixed(response, rule.priority)),
             };
             tried.rule = Some(rule.priority);
-            let is_available = |target: &Arc<Target>| {
-                target.is_healthy()
-                    && !target.is_ejected(now)
-                    && !target.is_draining()
-                    && !tried.excludes(target)
-            };
+            let is_available = |target: &Arc<Target>| tried.can_use(target, now);
             let mut group = stickiness::group(asked.headers, shares)
                 .or_else(|| stickiness::group_of_target(asked.headers, shares, is_available))
                 .or_else(|| {
@@ -331,15 +326,10 @@ impl TargetView<'_> {
 
     /// Counts the healthy targets that this request has not tried.
     fn untouched(&self) -> usize {
-        let mut targets = self.group.targets.iter();
-        let has_not = |target: &&Arc<Target>| {
-            target.is_healthy()
-                && !target.is_ejected(self.now)
-                && !target.is_draining()
-                && !self.tried.excludes(target)
-                && !self.tried.was_sent_to(target)
+        let is_untouched = |target: &&Arc<Target>| {
+            self.tried.can_use(target, self.now) && !self.tried.was_sent_to(target)
         };
-        targets.by_ref().filter(has_not).count()
+        self.group.targets.iter().filter(is_untouched).count()
     }
 
     fn is_ready(&self, index: usize) -> bool {

@@ -160,7 +160,7 @@ async fn connect(
         };
         let target = ticket.target();
         let connecting = upstream::connect(target.address(), target.connector());
-        match connected(responder, target, connecting).await {
+        match connected(responder, target, &search.tried, connecting).await {
             Ok(Ok(connection)) => {
                 target.count_relayed_connection(client.worker);
                 return Some((connection, ticket));

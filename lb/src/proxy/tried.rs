@@ -44,6 +44,14 @@ impl RetryState {
             .any(|tried| Arc::ptr_eq(tried, target))
     }
 
+    /// Returns whether `target` is healthy and eligible for the request.
+    pub(super) fn can_use(&self, target: &Arc<Target>, now: Instant) -> bool {
+        target.is_healthy()
+            && !target.is_ejected(now)
+            && !target.is_draining()
+            && !self.excludes(target)
+    }
+
     /// Returns whether `target` may already have processed the request.
     pub(super) fn was_sent_to(&self, target: &Arc<Target>) -> bool {
         let mut sent_to = self.sent_to.iter();

@@ -84,6 +84,11 @@ impl Performance {
         self.ejections.swap(0, Relaxed) > 0
     }
 
+    /// Makes the next failure eject the target.
+    pub(super) fn expect_failure(&self) {
+        self.strikes.store(EJECTION_THRESHOLD - 1, Relaxed);
+    }
+
     /// Records a failure. Returns whether it caused an ejection.
     pub(super) fn failed(&self, now: Instant) -> bool {
         // Ignore failures of requests that were already in flight at the ejection.
@@ -94,7 +99,7 @@ impl Performance {
             return false;
         }
         // Once it is back, one more failure ejects it again.
-        self.strikes.store(EJECTION_THRESHOLD - 1, Relaxed);
+        self.expect_failure();
         let doublings = self.ejections.load(Relaxed).min(8);
         let pause = (FIRST_EJECTION * 2_u32.pow(doublings)).min(MAX_EJECTION_DURATION);
         let before = self.ejected_until.load(Relaxed);

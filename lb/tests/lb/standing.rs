@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use roadstead_proto::lb;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use crate::harness::{Backend, Lb, SHORT_TIMEOUT, free_address, get, target, within};
 use crate::sight::metric;
@@ -86,6 +86,55 @@ async fn a_target_that_lets_requests_wait_one_after_the_other_gets_none_for_a_wh
     };
     lb.until(|report| report.targets.iter().any(is_supported_key))
         .await;
+}
+
+/// Returns a listener whose queue is full, so that the kernel drops further attempts to connect, as a lost host does.
+async fn unresponsive() -> (TcpListener, TcpStream) {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind(free_address()).unwrap();
+    let listener = socket.listen(0).unwrap();
+    let queued = TcpStream::connect(listener.local_addr().unwrap()).await;
+    (listener, queued.unwrap())
+}
+
+#[tokio::test]
+async fn a_request_leaves_a_target_that_answers_no_connection() {
+    let (lost, _queued) = unresponsive().await;
+    let (lost, live) = (lost.local_addr().unwrap(), Backend::text("hello").await);
+    let metrics = free_address();
+    let targets = [target("lost", lost), target("live", live.address)];
+    let lb = Lb::start_with(&targets, |config| {
+        config.workers = 1;
+        config.connect_timeout = Duration::from_hours(1);
+        config.metrics = Some(metrics);
+    })
+    .await;
+
+    let mut client = lb.connect().await;
+    for _ in 0..10 {
+        assert_eq!(client.post("/", "body").await.text(), "hello");
+    }
+    let labels = format!("{{target_group=\"web\",target=\"{lost}\"}}");
+    for name in ["ejected", "retried_requests_total"] {
+        let series = format!("roadstead_lb_target_{name}{labels}");
+        assert_eq!(metric(metrics, &series).await, "1", "{name}");
+    }
+}
+
+#[tokio::test]
+async fn a_request_keeps_waiting_for_the_only_target() {
+    let (slow, _queued) = unresponsive().await;
+    let lb = Lb::start(&[target("slow", slow.local_addr().unwrap())]).await;
+    let mut client = lb.connect().await;
+    client.send(GET).await;
+    assert!(!client.has_answer(Duration::from_secs(2)).await);
+
+    slow.accept().await.unwrap();
+    let (mut stream, _) = within(slow.accept()).await.unwrap();
+    assert_ne!(stream.read(&mut [0; 1024]).await.unwrap(), 0);
+    let answer = b"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nlate";
+    stream.write_all(answer).await.unwrap();
+    assert_eq!(client.answer().await.text(), "late");
 }
 
 #[tokio::test]

@@ -111,7 +111,7 @@ pub struct Settings {
     /// Idle timeout for connections on TCP listeners [default: 350s].
     #[arg(long, env = "ROADSTEAD_TCP_TIMEOUT", value_name = "DURATION")]
     pub(super) tcp_timeout: Option<String>,
-    /// How long to keep an idle connection to a target for reuse [default: 4s].
+    /// How long to keep an idle connection to a target for reuse [default: 3s].
     #[arg(long, env = "ROADSTEAD_POOL_TIMEOUT", value_name = "DURATION")]
     pub(super) pool_timeout: Option<String>,
     /// Maximum idle connections per worker and target [default: 512].
