@@ -382,6 +382,30 @@ make_directories() {
     }
 }
 
+# Prints the digest of the binary that `ctl upgrade` has given a role, if any.
+kept_digest() {
+    local file=$data/$1/program/choice.toml
+    [ ! -e "$file" ] || sed -n 's/^kept = "\([0-9a-f]*\)"$/\1/p' "$file"
+}
+
+# `ctl upgrade` leaves the installed binary alone, so a new role takes the agent's. Only root can write that one.
+inherit_upgrade() {
+    local role=$1 digest from=$data/agent/program to=$data/$1/program
+    [ ! -e "$to" ] && [ -e "$from/installed" ] && ! systemctl is-active --quiet "$(unit_of "$role")" || return 0
+    digest=$(kept_digest agent)
+    # A binary that was installed after the upgrade takes over again.
+    [ -n "$digest" ] && [ "$(stat --dereference --format '%s %Y' "$binary")" = "$(cat "$from/installed")" ] || return 0
+
+    # shellcheck disable=SC2016 # The inner shell expands them.
+    tar --directory "$from" --create installed "$digest" | as_user "$(user_of "$role")" sh -ec '
+        mkdir -p "$1.new"
+        tar --directory "$1.new" --extract
+        echo "kept = \"$2\"" >"$1.new/choice.toml"
+        sync --file-system "$1.new"
+        mv "$1.new" "$1"' sh "$to" "$digest"
+    changed "$role runs the agent's upgraded binary"
+}
+
 # Settings are written once, and are the operator's from then on.
 write_settings() {
     local role=$1 part file reach
@@ -441,7 +465,7 @@ write_context() {
 # ---- joining ------------------------------------------------------------------------------------------------------
 
 join_control_plane() {
-    local role=$1 command
+    local role=$1 command kept
     has_joined "$role" && return
     # An interrupted join can leave a certificate for a server that has never run.
     [ "$role" != server ] || [ -e $data/server/log.redb ] || rm -rf $data/server/tls
@@ -452,6 +476,9 @@ join_control_plane() {
         return
     fi
     command=("$binary" "${role/lb/load-balancer}" join --data-dir "$data/$role")
+    # The control plane rejects a server that is older than itself.
+    kept=$(kept_digest "$role")
+    [ -z "$kept" ] || command[0]=$data/$role/program/$kept/ctl
     [ "$role" != server ] || command+=(--address "$address")
     if [ -n "${token[$role]-}" ]; then
         command+=(--server "https://$(with_port "$server")")
@@ -658,6 +685,7 @@ provision() {
         [ -n "${asked[$role]-}" ] || continue
         make_user "$role"
         make_directories "$role"
+        inherit_upgrade "$role"
         write_settings "$role"
         install_unit "$role"
     done
