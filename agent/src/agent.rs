@@ -109,7 +109,10 @@ pub async fn run(
     let own = (config.containerd == config::Containerd::Own)
         .then(|| ManagedContainerd::from_config(&config));
     if let Some(own) = &own {
-        own.ensure().await?;
+        let Some(started) = until(&stop, own.ensure()).await else {
+            return Ok(());
+        };
+        started?;
     }
     let ending = ShutdownSignals {
         asked: stop,
@@ -125,7 +128,10 @@ pub async fn run(
     }
     let network = Arc::new(Network::new(&config)?);
     roadstead_client::spawn(keep_network(Arc::clone(&network), stop.clone()));
-    let task_network = TaskNetwork::new(&config, Arc::clone(&network)).await?;
+    let task_network = start_task_network(&config, &network);
+    let Some(task_network) = until(&ending.asked, task_network).await.transpose()? else {
+        return Ok(());
+    };
     roadstead_client::spawn(
         stop.clone()
             .run_until_cancelled_owned(Box::pin(task_network.run())),
@@ -442,6 +448,21 @@ async fn connect(
             Err(error) => warn!(error = with_causes(&error), "waiting for containerd"),
         }
         sleep(backoff.pause()).await;
+    }
+}
+
+/// `nft` can time out on an overloaded host that has just booted. Other errors need an operator.
+async fn start_task_network(
+    config: &Config,
+    network: &Arc<Network>,
+) -> Result<TaskNetwork, NetworkError> {
+    loop {
+        match TaskNetwork::new(config, Arc::clone(network)).await {
+            Err(NetworkError::Silent(program)) => {
+                warn!(program, "waiting for a program that is slow");
+            }
+            result => return result,
+        }
     }
 }
 

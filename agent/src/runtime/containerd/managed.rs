@@ -33,7 +33,8 @@ use super::capability;
 use super::client::{Client, ContainerdError};
 use crate::config::Config;
 
-const START_DEADLINE: Duration = Duration::from_secs(30);
+/// An overloaded host that has just booted can need minutes, and a restart would begin again.
+const START_DEADLINE: Duration = Duration::from_mins(5);
 const STOP_DEADLINE: Duration = Duration::from_secs(10);
 const POLL: Duration = Duration::from_millis(20);
 /// A launch checks for itself, and waits for the restart.
