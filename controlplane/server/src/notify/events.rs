@@ -1,8 +1,10 @@
 //! Sends ECS events to the targets of EventBridge rules.
 //!
-//! The leader compares each state with the one before. Followers remember the last seconds, so a new leader repeats those events
-//! instead of losing them. An event's ID is the same on every server, which lets topics and `RunTask` drop the repetitions.
+//! The leader compares each state with the one before. Followers remember the last seconds and any longer backlog, so a new leader
+//! repeats those events instead of losing them.
+//! An event's ID is the same on every server, which lets topics and `RunTask` drop the repetitions.
 
+mod history;
 mod shape;
 mod target;
 
@@ -13,12 +15,13 @@ use std::time::Duration;
 use roadstead_core::ClusterState;
 use roadstead_core::event_bus::{self, Pattern};
 use roadstead_core::state::document::DocumentKind;
-use roadstead_core::state::document::event_rule::EventRule;
+use roadstead_core::state::document::event_rule::{EventRule, Target};
 use roadstead_wire::Fault;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
+use self::history::{History, Interval};
 use super::{Notifier, RETRIED_FOR, delivery};
 use crate::blocking::blocking;
 use crate::clock;
@@ -28,7 +31,8 @@ use crate::store::document;
 
 /// Changes that are closer together become one event.
 const PASS_INTERVAL: Duration = Duration::from_millis(100);
-const REMEMBERED_PASSES: usize = 50;
+/// How often the leader records the events that have waited this long. Twice this is within the time that followers remember anyway.
+const BACKLOG_INTERVAL: Duration = Duration::from_secs(2);
 /// For each step.
 const BATCH: usize = 100;
 /// For each target.
@@ -37,69 +41,109 @@ const MAX_PENDING: usize = 50_000;
 /// By rule and target, oldest first.
 pub(super) type Queues = BTreeMap<(String, String), VecDeque<Pending>>;
 
+/// [`EventRule::backlog`] by rule.
+type Backlogs = BTreeMap<String, BTreeMap<String, u64>>;
+
 #[derive(Debug, Clone)]
 pub(super) struct Pending {
     event: Arc<Value>,
+    /// The last version of the state before the event.
+    version: u64,
     at: Instant,
 }
 
 impl Notifier {
     pub(super) async fn route_events(&self) {
-        let (mut states, mut history) = (
-            self.store.node.watch(),
-            VecDeque::<Arc<ClusterState>>::new(),
-        );
+        let (mut states, mut history) = (self.store.node.watch(), History::default());
+        let (mut backlogs, mut recorded_at) = (Backlogs::new(), Instant::now());
         let has_rules = |state: &Arc<ClusterState>| {
             state.documents_of(DocumentKind::EventRule).next().is_some()
         };
         while states.wait_for(has_rules).await.is_ok() {
             // A server that starts must not mistake the replay of its log for news.
-            let state = if history.is_empty() {
-                self.store.read().await.ok()
-            } else {
-                Some(self.store.newest())
+            let state = match history.newest() {
+                None => self.store.read().await.ok(),
+                Some(_) => Some(self.store.newest()),
             };
             if let Some(state) = state {
+                if history
+                    .newest()
+                    .is_none_or(|last| last.version != state.version)
+                {
+                    let rules = document::readable::<EventRule>(&state).into_iter();
+                    backlogs = rules.map(|rule| (rule.name, rule.backlog)).collect();
+                }
                 if self.leader_terms.current().is_ok() {
-                    if let Some(before) = history
-                        .pop_front()
-                        .filter(|before| before.version != state.version)
-                    {
-                        self.route(before, Arc::clone(&state)).await;
+                    for interval in history.advance(state) {
+                        self.route(interval, &backlogs).await;
                     }
-                    history = [state].into();
+                    if recorded_at.elapsed() >= BACKLOG_INTERVAL {
+                        self.record_backlogs(&backlogs).await;
+                        recorded_at = Instant::now();
+                    }
                 } else if matches!(self.store.node.leadership(), Leadership::Elsewhere(Some(_))) {
-                    // The new leader repeats the recent events.
-                    let dropped: usize = std::mem::take(&mut *self.outbox.events.lock())
-                        .values()
-                        .map(VecDeque::len)
-                        .sum();
-                    if dropped > 0 {
-                        warn!(
-                            dropped,
-                            "the leadership has moved before some events were delivered"
-                        );
-                    }
-                    history.push_back(state);
-                    history.drain(..history.len().saturating_sub(REMEMBERED_PASSES));
+                    self.outbox.events.lock().clear();
+                    history.push(
+                        state,
+                        backlogs.values().flat_map(BTreeMap::values).min().copied(),
+                    );
                 }
             }
             sleep(PASS_INTERVAL).await;
             if !has_rules(&self.store.newest()) {
-                history.clear();
+                history = History::default();
             }
         }
     }
 
-    async fn route(&self, before: Arc<ClusterState>, after: Arc<ClusterState>) {
+    /// Tells the followers how far back a new leader must repeat the events of each target.
+    async fn record_backlogs(&self, recorded: &Backlogs) {
+        let mut current = Backlogs::new();
+        for ((rule, target), queue) in &*self.outbox.events.lock() {
+            let was_late = recorded
+                .get(rule)
+                .is_some_and(|backlog| backlog.contains_key(target));
+            let is_late = |event: &&Pending| was_late || event.at.elapsed() >= BACKLOG_INTERVAL;
+            if let Some(oldest) = queue.front().filter(is_late) {
+                current
+                    .entry(rule.clone())
+                    .or_default()
+                    .insert(target.clone(), oldest.version);
+            }
+        }
+
+        for (rule, before) in recorded {
+            let backlog = current.remove(rule).unwrap_or_default();
+            if backlog != *before {
+                // A later pass retries.
+                let record = |stored: &mut EventRule| stored.backlog.clone_from(&backlog);
+                drop(document::update(&self.store, rule, record).await);
+            }
+        }
+    }
+
+    async fn route(&self, interval: Interval, backlogs: &Backlogs) {
+        let Interval {
+            before,
+            after,
+            is_recent,
+        } = interval;
+        let (version, next_version) = (before.version, after.version);
         for (rule, events) in blocking(move || matches(&before, &after)).await {
+            let is_owed = |target: &&Target| {
+                let since = backlogs
+                    .get(&rule.name)
+                    .and_then(|backlog| backlog.get(&target.id));
+                is_recent || since.is_some_and(|since| *since < next_version)
+            };
             let mut queues = self.outbox.events.lock();
-            for target in &rule.targets {
+            for target in rule.targets.iter().filter(is_owed) {
                 let queue = queues
                     .entry((rule.name.clone(), target.id.clone()))
                     .or_default();
                 queue.extend(events.iter().map(|event| Pending {
                     event: Arc::clone(event),
+                    version,
                     at: Instant::now(),
                 }));
                 if queue.len() > MAX_PENDING {
@@ -139,7 +183,7 @@ impl Notifier {
                 .take(BATCH)
                 .cloned(),
         );
-        for Pending { event, at } in batch {
+        for Pending { event, at, .. } in batch {
             if !self.deliver_event(&key.0, &key.1, &event).await && at.elapsed() < RETRIED_FOR {
                 return false;
             }

@@ -20,6 +20,9 @@ pub struct EventRule {
     pub tags: Tags,
     /// Why the last event did not reach a target.
     pub failure: Option<String>,
+    /// For each target with delayed events, the version of the state after which the oldest of them occurred.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub backlog: BTreeMap<String, u64>,
 }
 
 impl Document for EventRule {
