@@ -7,9 +7,11 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use roadstead_client::proto::console::{AgentFacts, HostTask};
+use roadstead_client::proto::maintenance::HostTaskDetails;
 use serde_json::Value;
 
 use crate::Config;
+use crate::engine::report::observed_task;
 use crate::network::{Network, program};
 use crate::records::Records;
 use crate::runtime::Runtime as _;
@@ -31,6 +33,23 @@ pub fn tasks(config: &Config) -> Result<Vec<HostTask>, Failure> {
         )),
     };
     Ok(live(config)?.into_iter().map(told).collect())
+}
+
+/// Describes the tasks that are meant to keep running, for a restored control plane.
+///
+/// # Errors
+/// Fails if the records cannot be listed.
+pub fn task_details(config: &Config) -> Result<Vec<HostTaskDetails>, Failure> {
+    let details = |task: Task| HostTaskDetails {
+        observed: Some(observed_task(&task)),
+        task_definition: format!("{}:{}", task.definition.family, task.definition.revision),
+        cluster: task.definition.cluster,
+        group: task.definition.group,
+        assigned_address: task.definition.assigned_address.map(u32::from),
+        volume_generations: task.definition.volume_generations,
+    };
+    let tasks = live(config)?.into_iter().filter(|task| !task.is_ending());
+    Ok(tasks.map(details).collect())
 }
 
 fn live(config: &Config) -> Result<Vec<Task>, Failure> {

@@ -5,8 +5,9 @@
 //! ```text
 //! agent                       wiring
 //! session                     the connection to the control plane: desired tasks, reports, streams and task metadata
+//! diagnostics                 `ctl doctor`, `ctl drill` and a restored control plane's questions about this host
 //! engine                      the loop that owns the tasks, its planner, and eviction
-//! volume_jobs  diagnostics    snapshots, moves and fencing; `ctl doctor` and `ctl drill` on this host
+//! volume_jobs                 snapshots, moves and fencing
 //! runtime                     containerd or a fake: images, the OCI specification, secrets and GPUs
 //! logs                        writes, reads and forwards container logs
 //! network  volumes            links, firewall, DNS and connections between agents; volume directories

@@ -9,6 +9,8 @@ mod manual;
 mod mistake;
 #[cfg(test)]
 mod reference;
+#[cfg(test)]
+mod steps;
 pub(crate) mod workloads;
 
 use std::ffi::OsString;

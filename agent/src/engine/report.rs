@@ -30,7 +30,7 @@ pub(crate) fn last_status(task: &Task) -> &'static str {
     }
 }
 
-fn observed_task(task: &Task) -> ObservedTask {
+pub(crate) fn observed_task(task: &Task) -> ObservedTask {
     let last_status = last_status(task);
     let cause = task.cause.as_ref().filter(|_| last_status == "STOPPED");
     let checked = task.containers.iter().filter_map(|container| {

@@ -136,15 +136,18 @@ fn for_server(
     if mode == Mode::Rehearsal {
         return Ok(format!(
             "{}\n\n{settings}\n\nRestored as a REHEARSAL, which contacts no host, changes no bucket and notifies no one. Start it with \
-             `ctl server run`, and inspect it with `ctl` on this machine.\nTo replace the original instead, shut that down \
+             `ctl server run --data-dir {directory}`. To inspect it instead of production, run `export ROADSTEAD_ENDPOINT={socket}` \
+             in another terminal on this machine.\nTo replace the original instead, shut that down \
              permanently, and restore again with --replace.",
-            crate::backup::contents(&restored.contents)
+            crate::backup::contents(&restored.contents),
+            directory = directory.display(),
+            socket = Endpoint::Unix(directory.join("server.sock"))
         ));
     }
 
     Ok(format!(
         "{}\n\n{settings}\n\nRestored as server {} at {endpoint}; the previous servers are revoked. Start it with `roadstead-provision server` or \
-         `ctl server run`.\nAgents and load balancers reconnect automatically. `ctl status` lists the tasks that are not in the backup; \
+         `ctl server run`.\nAgents and load balancers reconnect automatically. `ctl status` lists the tasks that cannot be kept; \
          they stop {} later, or when you run `ctl restore --finish`.",
         crate::backup::contents(&restored.contents),
         restored.id,

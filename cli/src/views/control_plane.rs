@@ -69,8 +69,15 @@ pub(crate) fn problems(problems: &[Problem]) -> String {
             .name()
             .strip_prefix("server ")
             .filter(|_| problem.kind() == "server");
+        // Some reasons explain their command themselves.
+        let is_explained = problem
+            .command
+            .as_ref()
+            .is_some_and(|command| problem.reason().contains(command));
+        let next_step = problem.next_step.iter().filter(|_| !is_explained);
+        let next_step: String = next_step.map(|step| format!(" {step}")).collect();
         terminal::plain(&format!(
-            "{} {}{cluster} is {}: {}",
+            "{} {}{cluster} is {}: {}{next_step}",
             problem.kind(),
             name.unwrap_or(problem.name()),
             problem.health(),

@@ -1,6 +1,9 @@
 //! The next steps that messages recommend. `state` and `apply` report the facts, and take the `ctl` commands and flags from here.
 
+mod step;
+
 use crate::id::VolumeId;
+pub use step::{Step, VolumeStep};
 
 pub const NO_MAIL_SERVER: &str =
     "Mail subscriptions need an SMTP server. Add one with `ctl notify add mail`";
@@ -46,18 +49,6 @@ pub(crate) fn evacuate(is_connected: bool) -> &'static str {
     }
 }
 
-pub(crate) fn stop_task(task: &str) -> String {
-    format!("`ctl task stop {task}`")
-}
-
-pub(crate) fn fail_over(volume: &str) -> String {
-    format!("`ctl volume failover {volume}`")
-}
-
-pub(crate) fn delete_snapshot(volume: &str, snapshot: &str) -> String {
-    format!("`ctl volume delete {volume} --snapshot {snapshot:.8}`")
-}
-
 pub(crate) fn copy_volume(from: &str, to: &str) -> String {
     format!(
         "`ctl volume snapshot {from}` and `ctl volume restore {from} --snapshot latest --as {to}`"
@@ -78,37 +69,30 @@ pub(crate) enum Dispute {
 
 impl Dispute {
     /// Describes the dispute about generation `copy` on `host`, and the operator's choices.
-    pub(crate) fn describe(self, id: &VolumeId, copy: u64, host: &str) -> String {
-        let (name, flag) = (&id.name, id.cluster_flag());
+    pub(crate) fn describe(&self, id: &VolumeId, copy: u64, host: &str) -> String {
+        let (name, list) = (&id.name, Step::ListCopies(id.cluster.clone()));
+        let choose = |copy| id.step(VolumeStep::UseCopy(copy));
+        let own = choose(copy);
         match self {
             Self::SilentHosts(silent) => format!(
                 "Volume {name} has changed since the restored backup, and its newest copy may be on a host that has not reported: {silent}. \
-                 Bring the host back. If it is lost, make sure that it is off, compare the copies with `ctl volume copies{flag}`, and run \
-                 `ctl volume use {name} COPY{flag}` to accept older data."
+                 Bring the host back. If it is lost, make sure that it is off, compare the copies with {list}, and choose one with \
+                 `ctl volume use` to accept older data."
             ),
             Self::NotInBackup => format!(
-                "Host {host} has data of volume {name}, which is not in the restored backup. Run `ctl volume use {name} {copy}{flag}` to keep it, \
-                 or `ctl volume delete {name} --copy {copy}{flag}`."
+                "Host {host} has data of volume {name}, which is not in the restored backup. Run {own} to keep it, or {}.",
+                id.step(VolumeStep::DeleteCopy(copy))
             ),
             Self::Replaced => format!(
                 "Volume {name} was replaced or deleted after the restored backup, so its copy on host {host} may be outdated. Bring back the host \
-                 with the newer copy, or run `ctl volume use {name} {copy}{flag}` to accept the older data."
+                 with the newer copy, or run {own} to accept the older data."
             ),
             Self::NewerThan(older) => format!(
-                "Host {host} has a copy of volume {name} that is newer than the restored backup. Compare the copies with `ctl volume copies{flag}`. \
-                 Then run `ctl volume use {name} {copy}{flag}`, or `ctl volume use {name} {older}{flag}` to accept the older data. \
-                 If tasks have used the older copy since the restore, only it has their writes."
+                "Host {host} has a copy of volume {name} that is newer than the restored backup. Compare the copies with {list}. \
+                 Then run {own}, or {} to accept the older data. \
+                 If tasks have used the older copy since the restore, only it has their writes.",
+                choose(*older)
             ),
-        }
-    }
-}
-
-impl VolumeId {
-    /// Returns the `ctl` flag that selects the volume's cluster, if one is needed.
-    pub(crate) fn cluster_flag(&self) -> String {
-        match self.cluster.as_str() {
-            "default" => String::new(),
-            cluster => format!(" --cluster {cluster}"),
         }
     }
 }

@@ -182,6 +182,7 @@ fn resources(command: &Command) -> Vec<String> {
         | C::SetSleeping { service, .. }
         | C::EndScalingActivity { service, .. } => one("service", service),
         C::StartTasks { tasks, .. } => started(tasks),
+        C::AdoptTask { task, .. } => started(std::slice::from_ref(task)),
         C::ProtectTasks { tasks, .. } | C::StopTasks { tasks, .. } => each("task", tasks),
         C::AvoidArchitecture { task, .. }
         | C::SetTargetHealth { task, .. }

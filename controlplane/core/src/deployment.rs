@@ -188,7 +188,7 @@ pub(crate) fn next_change(
     Pass::new(state, service, now).until
 }
 
-fn new_task(
+pub(crate) fn new_task(
     id: TaskId,
     service: &Service,
     deployment: &Deployment,

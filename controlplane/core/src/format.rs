@@ -39,6 +39,7 @@ fn addition_in_15(command: &Command) -> Option<&'static str> {
             .iter()
             .any(|group| group.cluster.is_some())
             .then_some("the cluster of an Auto Scaling group"),
+        Command::AdoptTask { .. } => Some("the adoption of a task"),
         Command::UpdateService { update, .. } => {
             let keeps_images = !update.rolls_back && !update.images.is_empty();
             (keeps_images || update.progress_timeout.is_some() || update.ignores_errors)

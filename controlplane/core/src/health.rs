@@ -9,6 +9,7 @@ mod control_plane;
 mod instance;
 mod jobs;
 mod limits;
+mod next_step;
 mod service;
 mod stack;
 mod task;
@@ -21,6 +22,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use crate::advice::Step;
 use crate::id::{ClusterName, ContainerInstanceId, ServiceId, TaskId};
 use crate::state::author::Automation;
 use crate::state::document::{DocumentId, project};
@@ -118,6 +120,9 @@ pub struct Row {
     /// The project of a service.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub project: Option<String>,
+    /// The command that ends the problem, if its cause does not pass by itself.
+    #[serde(skip)]
+    pub remedy: Option<Step>,
     /// Distinguishes problems of one volume that need separate messages.
     #[serde(skip)]
     pub topic: Option<Topic>,
@@ -147,6 +152,7 @@ impl Row {
             failed_task: None,
             risk: None,
             project: None,
+            remedy: None,
             topic: None,
             causes: Vec::new(),
         }
@@ -161,6 +167,14 @@ impl Row {
                 ..self
             },
             None => self,
+        }
+    }
+
+    /// Replaces the remedy if `remedy` is `Some`.
+    fn with_remedy(self, remedy: Option<Step>) -> Self {
+        Self {
+            remedy: remedy.or(self.remedy),
+            ..self
         }
     }
 
@@ -197,6 +211,7 @@ pub struct HealthObservations {
     pub servers: Vec<Server>,
     /// The load balancer nodes that report to the leader, each with its problem, if any.
     pub load_balancers: BTreeMap<String, Option<String>>,
+    pub lacks_recovery_key: bool,
     /// Problems by control plane component.
     pub problems: BTreeMap<&'static str, Vec<String>>,
     pub traffic: BTreeMap<ServiceId, Traffic>,
@@ -285,8 +300,14 @@ fn live_rows(state: &ClusterState, observed: &HealthObservations, now: Timestamp
             one.schedule_id()
                 .is_some_and(|id| state.schedules.contains_key(&id))
         };
+        // Nobody can act on the job of a deleted project.
+        let is_orphan = || {
+            let definition = state.task_definitions.get(&one.task_definition);
+            one.started_by.as_deref() == Some(project::JOB_STARTED_BY)
+                && definition.is_none_or(|definition| definition.deregistered_at.is_some())
+        };
         let failed_recently = task::failed_at(one).is_some_and(|at| now.since(at) < RECENT);
-        if !one.stopped() || !is_scheduled() && failed_recently {
+        if !one.stopped() || failed_recently && !is_scheduled() && !is_orphan() {
             rows.push(task(state, one, now));
         }
     }

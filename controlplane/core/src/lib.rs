@@ -8,7 +8,7 @@
 //! ```text
 //! action  notify  release           the action log and `ctl why`; incidents; the next step of a release
 //! verdict                           whether a deployment has worked, for every front end
-//! removal  recovery                 the next step in the deletion of a project; when and where the state is backed up
+//! removal  recovery                 the next step in the deletion of a project; backups of the state, and the tasks that survive a restore
 //! health                            what is down or degraded, and why
 //! host_scaling  patching            adds and removes hosts; updates and reboots them
 //! plan                              tries a change on a copy of the state

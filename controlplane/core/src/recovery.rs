@@ -1,5 +1,7 @@
 //! Decides when the state is backed up for the recovery key, and which hosts store the backups.
 
+pub mod adoption;
+
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use crate::ClusterState;

@@ -46,7 +46,7 @@ pub enum Wait {
     Restore,
     Job(TaskId),
     /// A job that another release or an older client has started.
-    EarlierJob(TaskId),
+    EarlierJob(crate::advice::Step),
     /// Describes a job whose host is lost.
     LostJob(String),
     Deployments(Vec<String>),
@@ -58,10 +58,9 @@ impl fmt::Display for Wait {
         match self {
             Self::Restore => write!(formatter, "the restore of the control plane"),
             Self::Job(task) => write!(formatter, "the job in task {task}"),
-            Self::EarlierJob(task) => write!(
-                formatter,
-                "an earlier release's job, which `ctl task stop {task}` cancels"
-            ),
+            Self::EarlierJob(stop) => {
+                write!(formatter, "an earlier release's job, which {stop} cancels")
+            }
             Self::LostJob(description) => write!(formatter, "the job in {description}"),
             Self::Deployments(services) => {
                 write!(formatter, "the deployment of {}", services.join(", "))

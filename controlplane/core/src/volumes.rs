@@ -14,13 +14,33 @@ pub mod writers;
 
 use std::time::Duration;
 
-use crate::id::VolumeId;
+use crate::advice::{Step, VolumeStep};
+use crate::id::{ContainerInstanceId, VolumeId};
 use crate::{ClusterState, Timestamp};
 pub use group::{User, users};
 pub use placement::off_host_store;
 pub use plan::{Planner, find_snapshot};
 pub use schedule::{Conditions, advance_jobs, interval, start_due_jobs};
 pub(crate) use schedule::{evacuation, failover_obstacle, is_outdated, will_move};
+
+/// Returns the failovers that take a lost host's volumes elsewhere, one for each group.
+///
+/// It leaves out the volumes of numbered replicas, which usually copy their data from each other.
+pub(crate) fn failovers(state: &ClusterState, host: &ContainerInstanceId) -> Vec<Step> {
+    let (mut steps, mut covered) = (Vec::new(), Vec::new());
+    for id in state.volumes_on(host) {
+        if covered.contains(id) || state.newest_off_host_snapshot(id).is_none() {
+            continue;
+        }
+        let group = group::Group::around(state, id);
+        let is_replica = |user: &User<'_>| user.definition.content.has_replica_volumes();
+        if !group.users.iter().any(is_replica) {
+            steps.push(id.step(VolumeStep::FailOver));
+        }
+        covered.extend(group.volumes);
+    }
+    steps
+}
 
 /// Formats an age with at most two units.
 #[must_use]
@@ -52,11 +72,9 @@ pub(crate) fn bucket_fallback(state: &ClusterState, id: &VolumeId) -> Option<Str
                         .is_some_and(|host| state.is_connected(host))
             })?;
     Some(format!(
-        "If {} cannot be read, `ctl volume failover {} --snapshot {:.8}{}` restores the snapshot from {} on {}.",
+        "If {} cannot be read, {} restores the snapshot from {} on {}.",
         state.store_name(&newest.store),
-        id.name,
-        snapshot.id,
-        id.cluster_flag(),
+        id.step(VolumeStep::FailOverFrom(snapshot.id.clone())),
         time(snapshot.taken_at),
         state.store_name(&repository.store)
     ))

@@ -14,6 +14,7 @@
 //! `schedule` writes a user's automatic backups, and `recovery_key` those that every cluster has. `restore` and `recover` build a data
 //! directory, and `resume` reconnects the hosts.
 
+mod adoption;
 mod coverage;
 mod images;
 mod original;

@@ -202,7 +202,7 @@ fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(
         // These start no task that the user chooses, so the permissions of their operations are enough.
         any_of! {
             RequireDocumentNames RequireNextRevision NameControlPlane ChangeSetting NameSealingKey RotateSealingKey CreateJoinToken
-            DeleteJoinToken AdmitServer DismissServer ChangeTrust BeginRestore FinishRestore Forget CreateCluster UpdateCluster
+            DeleteJoinToken AdmitServer DismissServer ChangeTrust BeginRestore AdoptTask FinishRestore Forget CreateCluster UpdateCluster
             PutClusterCapacityProviders SetDefaultNamespace SetBorrowsHosts DeleteCluster RegisterContainerInstance SetAgentConnected
             ReportInstanceCondition MoveContainerInstance SetContainerInstanceStatus EndDaemonDrain ChangeAttributes
             DeregisterContainerInstance DeregisterTaskDefinition DeleteTaskDefinition PauseService ReportSteadyState SetDaemonCount

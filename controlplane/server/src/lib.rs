@@ -6,7 +6,8 @@
 //! serve  simulation                           wiring
 //! front                                       protocols: gRPC, AWS, the console, OCI, Prometheus, task metadata
 //! api                                         the table of operations, and their handlers
-//! session  reconcile  backup  acme  notify    sessions with agents and load balancers; the leader's loops; background jobs
+//! backup                                      backups, restores and quorum recovery
+//! session  reconcile  acme  notify            sessions with agents and load balancers; the leader's loops; background jobs
 //! container_logs  effects                     stored logs; the permissions that writes and automations need
 //! registry  metrics  hosts  launch            images; samples; commands to the roles; placement of standalone tasks
 //! jobs                                        the driver of the leader's jobs

@@ -9,7 +9,7 @@ mod counters;
 mod queue;
 mod trials;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -51,6 +51,8 @@ struct Inner {
     agents: BTreeMap<ContainerInstanceId, Agent>,
     nodes: BTreeMap<NodeId, Node>,
     node_sessions: BTreeMap<NodeId, NodeSession>,
+    /// Agents that get no time to find this leader, because their hosts do not answer.
+    on_lost_hosts: BTreeSet<ContainerInstanceId>,
     to_tell: Queue,
     /// The number of active `Waiting` guards for each agent.
     waiting: BTreeMap<ContainerInstanceId, usize>,
@@ -228,6 +230,11 @@ impl Presence {
         }
     }
 
+    /// Records that an agent's host does not answer. This has no effect once the agent has connected.
+    pub(crate) fn host_is_lost(&self, id: &ContainerInstanceId) {
+        self.inner.lock().on_lost_hosts.insert(id.clone());
+    }
+
     /// Returns the instruction channel of an agent, if it has a session.
     pub(crate) fn agent(&self, id: &ContainerInstanceId) -> Option<mpsc::Sender<AgentInstruction>> {
         let inner = self.inner.lock();
@@ -242,6 +249,7 @@ impl Presence {
             Some(agent) if agent.leaving => Duration::MAX,
             Some(_) if inner.waiting.contains_key(id) => Duration::ZERO,
             Some(agent) => inner.clock.since(agent.heard),
+            None if inner.on_lost_hosts.contains(id) => inner.clock.now(),
             None => inner.clock.since(LEADER_DISCOVERY_GRACE),
         }
     }

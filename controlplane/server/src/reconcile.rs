@@ -32,6 +32,7 @@ use crate::raft::log::Log;
 use crate::raft::split_into_entries;
 use crate::{Config, sealed_url};
 pub(crate) use leadership::follow;
+pub(crate) use liveness::check_server_hosts;
 pub(crate) use outages::Outages;
 
 /// The interval between periodic passes, which handle time-based changes.

@@ -23,6 +23,7 @@ use tonic::Status;
 use tracing::warn;
 
 pub(crate) use agent::{Agents, ContainerRequests};
+pub(crate) use agent_convert::task_state_change;
 pub(crate) use load_balancer::LoadBalancers;
 pub(crate) use logs::LogRelay;
 pub(crate) use streams::{Half, StreamRelay};

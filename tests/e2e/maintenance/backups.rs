@@ -29,11 +29,16 @@ async fn hosts_find_a_server_that_is_restored_at_another_address() -> anyhow::Re
     ctl(&hosts[OLD], &format!("backup key {key}"))?;
     ctl(&hosts[OLD], &format!("backup {file} --key-file {key}"))?;
     ctl(&hosts[OLD], "authority rotate-sealing-key")?;
-    let known = tasks(&hosts[OLD])?;
+    // The backup has the revision of these tasks, so only the one beyond its desired count must stop.
+    let in_backup = tasks(&hosts[OLD])?;
+    ctl(
+        &hosts[OLD],
+        &format!("service update {WEB} --force-new-deployment"),
+    )?;
     client.scale(WEB, 5).await?;
     eventually(
         DEADLINE,
-        "a task that the backup does not know",
+        "five tasks that the backup does not know",
         async || {
             let running = client
                 .tasks(WEB, "RUNNING")
@@ -44,11 +49,8 @@ async fn hosts_find_a_server_that_is_restored_at_another_address() -> anyhow::Re
         },
     )
     .await?;
-    let unknown = tasks(&hosts[OLD])?
-        .difference(&known)
-        .next()
-        .expect("there is one more")
-        .clone();
+    let mut known = tasks(&hosts[OLD])?;
+    assert!(known.is_disjoint(&in_backup));
     hosts.host(OLD).lose_server()?;
 
     let (address, directory) = (
@@ -62,16 +64,16 @@ async fn hosts_find_a_server_that_is_restored_at_another_address() -> anyhow::Re
     ctl(&hosts[NEW], &restore)?;
     assert!(refused(&hosts[NEW], &restore)?.contains("--replace"));
     hosts.host(NEW).start_server()?;
-    eventually(DEADLINE, "the unknown task in the status", async || {
-        Ok(ctl(&hosts[NEW], "status")?.contains(&unknown).then_some(()))
+    let unknown = eventually(DEADLINE, "one unknown task in the status", async || {
+        let listed = &json(&hosts[NEW], "status")?["restore"]["unknownTasks"];
+        Ok(listed
+            .as_array()
+            .filter(|tasks| tasks.len() == 1)
+            .map(|tasks| tasks[0].to_string()))
     })
     .await?;
-    assert_eq!(
-        json(&hosts[NEW], "status")?["restore"]["unknownTasks"]
-            .as_array()
-            .map(Vec::len),
-        Some(1)
-    );
+    known.retain(|task| !unknown.contains(task));
+    assert_eq!(known.len(), in_backup.len());
     load.wait_for_answers(200).await?;
     assert_none_failed(load);
 

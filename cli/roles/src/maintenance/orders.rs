@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use roadstead_client::proto::console::RoleFacts;
 use roadstead_client::proto::maintenance::order::Kind;
-use roadstead_client::proto::maintenance::{Answer, HostCommandStatus, Order};
+use roadstead_client::proto::maintenance::{Answer, HostCommandStatus, HostTaskDetails, Order};
 use roadstead_server::backup::store_part;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
@@ -25,6 +25,7 @@ enum CommandOutcome {
     Nothing,
     Facts(Box<RoleFacts>),
     HostCommand(HostCommandStatus),
+    Tasks(Vec<HostTaskDetails>),
     /// This action and the following ones run after the response is sent.
     Restart,
     Crash(Duration),
@@ -47,14 +48,18 @@ impl Maintenance {
             answer.facts = Some(std::mem::take(facts));
         } else if let CommandOutcome::HostCommand(status) = &mut done {
             answer.host_command = Some(std::mem::take(status));
+        } else if let CommandOutcome::Tasks(tasks) = &mut done {
+            answer.tasks = std::mem::take(tasks);
         }
         // Ignore the error if the leader has disconnected.
         drop(answers.send(answer).await);
         drop(answers);
         sleep(HEAD_START).await;
         match done {
-            CommandOutcome::Nothing | CommandOutcome::Facts(_) | CommandOutcome::HostCommand(_) => {
-            }
+            CommandOutcome::Nothing
+            | CommandOutcome::Facts(_)
+            | CommandOutcome::HostCommand(_)
+            | CommandOutcome::Tasks(_) => {}
             CommandOutcome::Restart => self.restart(),
             CommandOutcome::Crash(pause) => {
                 warn!(?pause, "restarting this process for a drill");
@@ -144,6 +149,12 @@ impl Maintenance {
                         })
                         .await?,
                     )
+                }
+                Kind::DescribeHostTasks(_) => {
+                    let config = self.agent()?.clone();
+                    let read = move || roadstead_agent::diagnostics::task_details(&config);
+                    let tasks = roadstead_client::spawn_blocking(read).await?;
+                    CommandOutcome::Tasks(tasks.map_err(|error| anyhow!(error))?)
                 }
                 Kind::StoreBackup(part) => {
                     let directory = self.data_dir.clone();

@@ -1,5 +1,6 @@
 //! Finds a single move that would give a waiting service room, for `ctl why`.
 
+use crate::advice::Step;
 use crate::deployment::move_task;
 use crate::display::{instance_name, instance_name_by_id, short};
 use crate::scheduler::{Demand, Scratch};
@@ -45,12 +46,12 @@ pub fn helpful_move(state: &ClusterState, service: &Service, now: Timestamp) -> 
             .ok()?
             .container_instance;
         Some(format!(
-            "Moving task {} of service {} from {} to {} would make room: run `ctl task move {}`.",
+            "Moving task {} of service {} from {} to {} would make room: run {}.",
             short(task.id.as_str()),
             task.service.as_ref()?.name,
             instance_name(host),
             instance_name_by_id(state, &destination),
-            task.id
+            Step::MoveTask(task.cluster.clone(), task.id.clone())
         ))
     })
 }

@@ -31,6 +31,7 @@ impl ClusterState {
                 checks_copies,
                 at,
             } => Ok(self.begin_restore(&lost_servers, grace, checks_copies, at)),
+            Command::AdoptTask { task, address, at } => self.adopt_task(*task, address, at),
             Command::FinishRestore => Ok(self.finish_restore()),
             Command::Forget {
                 tasks,

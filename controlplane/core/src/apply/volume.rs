@@ -19,11 +19,7 @@ use crate::{Rejection, Timestamp, advice};
 impl ClusterState {
     /// Names the volumes that would leave the cluster with a host, and says how to keep them.
     pub(super) fn stranded_volumes(&self, host: &ContainerInstanceId) -> Option<String> {
-        let volumes = self
-            .volumes
-            .iter()
-            .filter(|(_, volume)| volume.container_instance == *host);
-        let names = Vec::from_iter(volumes.map(|(id, _)| id.name.as_str())).join(", ");
+        let names = Vec::from_iter(self.volumes_on(host).map(|id| id.name.as_str())).join(", ");
         let command = advice::evacuate(self.is_connected(host));
         (!names.is_empty()).then(|| format!("The instance has volumes that outlive their tasks: {names}. Run {command} for them first, or deregister with force."))
     }

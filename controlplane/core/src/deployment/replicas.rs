@@ -161,10 +161,10 @@ fn revision<'a>(pass: &Pass<'a>, replica: u32) -> Option<&'a Deployment> {
 fn reason_to_wait(pass: &Pass<'_>, next: &Task) -> Option<String> {
     let standby = pass.state.doubtful_standby(next)?;
     Some(format!(
-        "is waiting to stop replica {}, because the standby {} has a warning. Resolve it, or run `ctl task stop {}`.",
+        "is waiting to stop replica {}, because the standby {} has a warning. Resolve it, or run {}.",
         next.settings.replica?,
         standby.replica_name()?,
-        next.id
+        next.stop_step()
     ))
 }
 

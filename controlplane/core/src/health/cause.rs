@@ -10,7 +10,9 @@ pub enum Cause {
     /// Tasks keep crashing since a deployment that has succeeded.
     CrashLoop,
     Placement,
+    /// A server cannot be reached.
     Disconnected,
+    AgentDisconnected,
     Disk,
     Shortage(crate::state::container_instance::Shortage),
     Clone,

@@ -2,6 +2,7 @@
 
 use super::cause::{Cause, fingerprint};
 use super::{Health, HealthObservations, Kind, Row, sentence};
+use crate::advice::Step;
 use crate::host_scaling::report;
 use crate::network::nodes;
 use crate::state::alarm::AlarmState;
@@ -33,12 +34,27 @@ pub(super) fn rows(state: &ClusterState, observed: &HealthObservations) -> Vec<R
         .chain(load_balancers(state, observed))
         .chain(observed.alarms.iter().map(|name| alarm(state, name)))
         .chain(problems)
+        .chain(observed.lacks_recovery_key.then(missing_recovery_key))
         .chain(
             document::readable(state)
                 .iter()
                 .filter_map(capacity_provider),
         )
         .collect()
+}
+
+fn missing_recovery_key() -> Row {
+    let remedy = Step::CreateRecoveryKey;
+    let reason = format!(
+        "There is none, so losing the servers loses the state, the secrets and the key to every volume snapshot. Run {remedy}."
+    );
+    Row::healthy(Kind::ControlPlane, None, "recovery key", String::new())
+        .with_cause(
+            Cause::Report(fingerprint(&reason)),
+            Health::Degraded,
+            Some(reason),
+        )
+        .with_remedy(Some(remedy))
 }
 
 fn capacity_provider(group: &HostGroup) -> Option<Row> {
@@ -63,6 +79,9 @@ fn servers(observed: &HealthObservations) -> impl Iterator<Item = Row> {
         let row = Row {
             health,
             risk: is_needed.then(|| "The control plane has no majority without it.".to_owned()),
+            // Without a majority, no server can be deleted.
+            remedy: (server.trouble.is_some() && present > all / 2)
+                .then_some(Step::DeleteServer(server.id)),
             ..Row::healthy(Kind::Server, None, &server.name(), role.to_owned())
         };
         let disk = server.disk_pressure.then(|| {

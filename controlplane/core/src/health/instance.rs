@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::{Cause, Health, HealthObservations, Kind, Row};
+use crate::advice::Step;
 use crate::id::ContainerInstanceId;
 use crate::id::subject::Subject;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus, Shortage};
-use crate::{ClusterState, Timestamp, cost};
+use crate::{ClusterState, Timestamp, cost, volumes};
 
 /// Returns `None` for an instance that is deregistered.
 pub(super) fn row(
@@ -15,7 +16,7 @@ pub(super) fn row(
     observed: &HealthObservations,
     now: Timestamp,
 ) -> Option<Row> {
-    let conditions = conditions(state, host, observed, now);
+    let mut conditions = conditions(state, host, observed, now);
     let health = match host.status {
         InstanceStatus::Inactive => return None,
         _ if !host.agent_connected => Health::Down,
@@ -47,10 +48,17 @@ pub(super) fn row(
         percent(host.reserved.cpu_units, state.capacity_of(host).cpu_units),
         percent(host.reserved.memory_mib, host.registered.memory_mib)
     );
+    // The loss of the agent is news even if the host's server was reported first.
+    let loss = reason.clone().filter(|_| !host.agent_connected);
+    let remedy = (loss.is_some() && volumes::failovers(state, &host.id).is_empty())
+        .then(|| Step::Deregister(host.cluster.clone(), host.id.clone()));
+    conditions.extend(loss.map(|reason| (Cause::AgentDisconnected, reason)));
+
     Some(Row {
         name: host.host_name.clone(),
         health,
         reason,
+        remedy,
         causes: conditions,
         risk: observed
             .without_room

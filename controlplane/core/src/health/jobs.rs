@@ -2,6 +2,7 @@
 
 use super::{Health, Kind, Row, Rows, sentence};
 use crate::ClusterState;
+use crate::advice::Step;
 use crate::state::author::Automation;
 use crate::state::document::host_patch::HostPatch;
 use crate::state::document::notification::Channel;
@@ -66,16 +67,18 @@ pub(super) fn rows(state: &ClusterState) -> impl Iterator<Item = Row> {
 }
 
 fn blocked_release(state: &ClusterState, release: &Release) -> Option<Row> {
-    let lost = state.unknown_outcome(state.awaited_job(release)?)?;
+    let job = state.awaited_job(release)?;
+    let lost = state.unknown_outcome(job)?;
     let reason = format!("Release {} waits for the job in {lost}", release.id.number);
-    Some(project_problem(release, &reason))
+    Some(project_problem(release, &reason, job.stop_step()))
 }
 
-fn project_problem(release: &Release, reason: &str) -> Row {
+fn project_problem(release: &Release, reason: &str, remedy: Step) -> Row {
     let id = &release.id;
     Row {
         cluster: Some(id.cluster.clone()),
         project: Some(id.project.clone()),
+        remedy: Some(remedy),
         ..failed(
             Kind::ControlPlane,
             &format!("project {}", id.project),
@@ -93,12 +96,13 @@ fn unfinished_release(state: &ClusterState, release: &Release) -> Option<Row> {
     state
         .unfinished_release(&id.cluster, &id.project)
         .filter(|current| current.id == *id)?;
+    let remedy = Step::RollBackProject(id.cluster.clone(), id.project.clone());
     let reason = format!(
-        "Release {} failed and was not undone, so the services may run different versions ({}). Run `ctl up` or `ctl rollback`",
+        "Release {} failed and was not undone, so the services may run different versions ({}). Run `ctl up` or {remedy}",
         id.number,
         release.failures.last()?
     );
-    Some(project_problem(release, &reason))
+    Some(project_problem(release, &reason, remedy))
 }
 
 /// The row of a schedule or rule replaces the one about its last run, so that a refusal is one problem.
@@ -131,10 +135,8 @@ fn schedule(state: &ClusterState, id: &ScheduleId, schedule: &Schedule) -> Optio
     };
     let blocking = schedule.blocking_task(state).filter(|_| !schedule.paused);
     if let Some(lost) = blocking.and_then(|task| state.unknown_outcome(task)) {
-        return Some(problem(
-            &format!("Its runs are skipped because of {lost}"),
-            None,
-        ));
+        let row = problem(&format!("Its runs are skipped because of {lost}"), None);
+        return Some(row.with_remedy(blocking.map(|task| task.stop_step())));
     }
 
     match schedule

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::cause::{Cause, fingerprint};
 use super::{Health, Kind, RECENT, Row, Traffic, sentence, task};
+use crate::advice::Step;
 use crate::deployment::crashes;
 use crate::fitness::{first_start, passes_checks};
 use crate::id::subject::Subject;
@@ -126,7 +127,7 @@ pub fn row(
     let lacks_primary = serving > 0
         && names::has_primary_check(state, service)
         && names::primary_task(state, service).is_none();
-    let crash_loop = crash_loop(state, service, now);
+    let (crash_loop, remedy) = crash_loop(state, service, now).unzip();
     causes.extend(crash_loop.clone().map(|text| (Cause::CrashLoop, text)));
     let troubles = [
         crash_loop,
@@ -215,6 +216,7 @@ pub fn row(
     Some(Row {
         health,
         reason,
+        remedy,
         causes,
         risk: only_host.map(|(_, host)| format!("All its tasks run on {host}.")),
         ..Row::healthy(
@@ -249,7 +251,7 @@ fn restarts_with_volume(state: &ClusterState, service: &Service, now: Timestamp)
 }
 
 /// Blames a crash loop on the deployment or release before it, if there is a version to return to.
-fn crash_loop(state: &ClusterState, service: &Service, now: Timestamp) -> Option<String> {
+fn crash_loop(state: &ClusterState, service: &Service, now: Timestamp) -> Option<(String, Step)> {
     let (primary, name) = (service.primary(), service.id.service.as_str());
     primary
         .source
@@ -264,23 +266,21 @@ fn crash_loop(state: &ClusterState, service: &Service, now: Timestamp) -> Option
             .get(name)
             .is_some_and(|member| member.deployment == Some(primary.id))
     });
-    let (change, command) = if let Some(release) = release {
+    let (change, remedy) = if let Some(release) = release {
         crashes::loop_after(state, service, release.finished_at?)?;
         (
             release.id.to_string(),
-            format!("ctl rollback --project {}", release.id.project),
+            Step::RollBackProject(release.id.cluster.clone(), release.id.project.clone()),
         )
     } else {
         crashes::loop_after(state, service, primary.updated_at)?;
         (
             format!("the deployment of {}", primary.task_definition),
-            format!("ctl service rollback {name}"),
+            Step::RollBackService(service.id.clone()),
         )
     };
-    Some(format!(
-        "Its tasks keep crashing since {change}. To undo it, run `{command} --cluster {}`.",
-        service.id.cluster
-    ))
+    let reason = format!("Its tasks keep crashing since {change}. To undo it, run {remedy}.");
+    Some((reason, remedy))
 }
 
 fn error_percent(Traffic { requests, errors }: Traffic) -> Option<f64> {

@@ -11,6 +11,7 @@ use imbl::ordmap::DiffItem;
 
 use super::{Health, Kind, Row};
 use crate::ClusterState;
+use crate::advice::Step;
 use crate::state::document::{
     Document, DocumentId, DocumentKind, account_setting, acme, alarm, backup_schedule,
     capacity_provider, cloud_map, code_deploy, compute, console_session, drill, ec2_join,
@@ -161,13 +162,15 @@ pub fn label(id: &DocumentId) -> String {
 /// Leaves out the parser's error, which can quote a value that a viewer may not read.
 pub(super) fn row(id: &DocumentId) -> Row {
     let label = label(id);
+    let remedy = Step::DeleteUnreadable(label.clone());
     let reason = format!(
         "Its stored record cannot be read. {} If a newer version wrote it, run `ctl upgrade`. Otherwise take a backup, run \
-         `ctl doctor --delete-unreadable '{label}'`, and create the resource again.",
+         {remedy}, and create the resource again.",
         effect(id.kind)
     );
     Row::healthy(Kind::ControlPlane, None, &label, String::new())
         .unless(Health::Degraded, Some(reason))
+        .with_remedy(Some(remedy))
 }
 
 #[cfg(test)]

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::{Cause, Health, Kind, Row, Topic, sentence};
+use crate::advice::VolumeStep;
 use crate::id::VolumeId;
+use crate::state::container_instance::InstanceStatus;
 use crate::state::volume::{JobKind, Volume};
 use crate::volumes::{self, Planner, time};
 use crate::{ClusterState, Timestamp};
@@ -47,28 +49,23 @@ fn problem(id: &VolumeId, topic: Topic, health: Health, detail: &str, reason: St
 
 fn losses(id: &VolumeId, volume: &Volume) -> impl Iterator<Item = Row> {
     volume.protection.losses.iter().map(move |loss| {
+        let remedy = id.step(VolumeStep::AcknowledgeLoss);
         let reason = format!(
             "An automatic failover lost the writes from {} to {}. They are only in copy {} on host {}. \
-             To acknowledge the loss, run `ctl volume failover {}{} --acknowledge`.",
+             To acknowledge the loss, run {remedy}.",
             time(loss.from),
             time(loss.to),
             loss.kept.generation,
-            loss.host_name,
-            id.name,
-            id.cluster_flag()
+            loss.host_name
         );
-        problem(id, Topic::Loss(loss.to.0), Health::Degraded, "lost writes", reason)
+        problem(id, Topic::Loss(loss.to.0), Health::Degraded, "lost writes", reason).with_remedy(Some(remedy))
     })
 }
 
 fn dispute(state: &ClusterState, id: &VolumeId) -> Option<Row> {
-    Some(problem(
-        id,
-        Topic::Dispute,
-        Health::Down,
-        "waiting for the choice of a copy",
-        state.dispute(id)?,
-    ))
+    let detail = "waiting for the choice of a copy";
+    let row = problem(id, Topic::Dispute, Health::Down, detail, state.dispute(id)?);
+    Some(row.with_remedy(state.dispute_remedy(id)))
 }
 
 /// Reasons give times instead of ages, so that a row changes only when the volume does.
@@ -83,8 +80,8 @@ fn availability(state: &ClusterState, id: &VolumeId, volume: &Volume, now: Times
         }),
         None => (!volume.protection.has_explicit_schedule()).then(|| {
             format!(
-                "It has no scheduled snapshots. Run `ctl volume configure {} --snapshot-every 1h`.",
-                id.name
+                "It has no scheduled snapshots. Run {}.",
+                id.step(VolumeStep::ScheduleSnapshots)
             )
         }),
     };
@@ -102,26 +99,40 @@ fn availability(state: &ClusterState, id: &VolumeId, volume: &Volume, now: Times
         )
     };
     if !state.is_connected(&volume.container_instance) {
-        let advice = match state.newest_off_host_snapshot(id) {
-            _ if job.is_some_and(|job| matches!(job.kind, JobKind::Failover { .. })) => {
-                "A failover is in progress.".to_owned()
-            }
+        let (snapshot, failover) = (
+            state.newest_off_host_snapshot(id),
+            id.step(VolumeStep::FailOver),
+        );
+        let is_failing_over = job.is_some_and(|job| matches!(job.kind, JobKind::Failover { .. }));
+        let host = state.container_instances.get(&volume.container_instance);
+        let is_gone = host.is_none_or(|host| host.status == InstanceStatus::Inactive);
+        let deletion = is_gone.then(|| id.step(VolumeStep::Delete));
+        let advice = match snapshot {
+            _ if is_failing_over => "A failover is in progress.".to_owned(),
             Some((_, snapshot)) => {
                 format!(
-                    "If the host is lost, `ctl volume failover {}` restores the snapshot from {}.",
-                    id.name,
+                    "If the host is lost, {failover} restores the snapshot from {}.",
                     time(snapshot.taken_at)
                 ) + &volumes::bucket_fallback(state, id)
                     .map(|text| format!(" {text}"))
                     .unwrap_or_default()
             }
-            None => "It has no snapshot on another host.".to_owned(),
+            None => {
+                let step = deletion
+                    .iter()
+                    .map(|step| format!(" To start again with an empty volume, run {step}."));
+                format!(
+                    "It has no snapshot on another host.{}",
+                    String::from_iter(step)
+                )
+            }
         };
         // A retry keeps the topic, or the incident would be resolved during each attempt.
         let is_retry =
             job.is_some_and(|job| job.is_automatic) && volume.protection.move_failure.is_some();
         let row = Row {
             topic: (obstacle.is_some() || is_retry).then_some(Topic::FailedFailover),
+            remedy: snapshot.map_or(deletion, |_| (!is_failing_over).then_some(failover)),
             ..row
         };
         let obstacle = obstacle
@@ -132,6 +143,10 @@ fn availability(state: &ClusterState, id: &VolumeId, volume: &Volume, now: Times
             Some(format!("Its host is disconnected. {advice}{obstacle}")),
         );
     }
+    let (failure, retry) = (
+        volume.protection.snapshot_failure.as_ref(),
+        id.step(VolumeStep::Snapshot),
+    );
     row.unless(
         Health::Changing,
         job.map(|job| format!("A {} is in progress.", job.kind.name())),
@@ -151,15 +166,12 @@ fn availability(state: &ClusterState, id: &VolumeId, volume: &Volume, now: Times
     .with_cause(
         Cause::Snapshots,
         Health::Degraded,
-        volume.protection.snapshot_failure.as_ref().map(|failure| {
+        failure.map(|failure| {
             let cause = sentence(&format!("Its last snapshot failed: {}", failure.message));
-            format!(
-                "{cause} To retry now, run `ctl volume snapshot {}{}`.",
-                id.name,
-                id.cluster_flag()
-            )
+            format!("{cause} To retry now, run {retry}.")
         }),
     )
+    .with_remedy(failure.map(|_| retry))
     .with_cause(
         Cause::Drain,
         Health::Degraded,
@@ -193,7 +205,7 @@ fn evacuation_obstacle(
 
 fn damage(state: &ClusterState, id: &VolumeId) -> Option<String> {
     let damaged = state.snapshots_of(id).into_iter().find(|(_, snapshot)| snapshot.is_damaged).map(|(repository, snapshot)| {
-        format!("Snapshot {:.8} on {} is damaged. `ctl volume snapshot {}` repairs it if the volume still has the lost data. Otherwise delete the snapshot.", snapshot.id, state.store_name(&repository.store), id.name)
+        format!("Snapshot {:.8} on {} is damaged. {} repairs it if the volume still has the lost data. Otherwise delete the snapshot.", snapshot.id, state.store_name(&repository.store), id.step(VolumeStep::Snapshot))
     });
     damaged.or_else(|| {
         state.repositories_of(id).find_map(|repository| {

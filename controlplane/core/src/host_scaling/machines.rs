@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::{Decision, ListedHost, Pass, shrink};
 use crate::Command;
+use crate::advice::Step;
 use crate::scheduler::capacity;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::document::host_group::{Machine, Phase};
@@ -145,8 +146,8 @@ impl Pass<'_> {
             .then(|| "the driver's list is empty".to_owned());
         if let Some(reason) = doubt.or_else(|| shrink::stored_data(self.state, &host.id)) {
             self.problem(format!(
-                "Host {} is disconnected and not listed, but stays registered because {reason}. If it is gone, run `ctl instance deregister --force {}`.",
-                machine.id, host.id
+                "Host {} is disconnected and not listed, but stays registered because {reason}. If it is gone, run {}.",
+                machine.id, Step::Deregister(host.cluster.clone(), host.id.clone())
             ));
         } else {
             self.record(machine, "no longer exists and is deregistered");

@@ -57,9 +57,18 @@ pub(super) fn from_problems(
                 && open.alert.severity >= severity
         })
     };
+    // An incident about a host's server does not report its agent.
+    let is_reported = |alert: &Alert| {
+        let open = incidents.iter().filter(|open| open.resolved_at.is_none());
+        open.map(|open| &open.alert).any(|open| {
+            *open.follows.as_ref().unwrap_or(&open.key) == alert.key
+                && open.severity >= alert.severity
+                && (has_agents(open) || alert.kind != Kind::Instance.name())
+        })
+    };
     let unreported = hosts
         .iter()
-        .filter(|alert| !is_open(alert, alert.severity))
+        .filter(|alert| !is_reported(alert))
         .map(|alert| (alert, now, None));
     let reported = incidents
         .iter()
@@ -155,6 +164,13 @@ fn is_effect_of_patching(state: &ClusterState, run: &HostPatch, row: &Row) -> bo
     }
 }
 
+fn has_agents(alert: &Alert) -> bool {
+    alert
+        .host
+        .as_ref()
+        .is_some_and(|impact| !impact.instances.is_empty())
+}
+
 fn instances(rows: &[Row]) -> impl Iterator<Item = ContainerInstanceId> {
     rows.iter()
         .filter(|row| row.kind == Kind::Instance)
@@ -174,16 +190,15 @@ fn host_address(state: &ClusterState, servers: &[Server], row: &Row) -> Option<S
     let server = servers
         .iter()
         .find(|server| row.kind == Kind::Server && server.name() == row.id)?;
-    let mut agents = state
-        .container_instances
-        .values()
-        .filter(|agent| agent.status != InstanceStatus::Inactive);
-    // A server without an address has only local agents.
-    let agent = agents.find(|agent| {
-        server.host.as_ref().is_none_or(|host| {
-            *host == agent.address || host.split('.').next() == Some(&agent.host_name)
-        })
-    });
+    let agent = match &server.host {
+        Some(host) => state.agents_at(host).next(),
+        // A server without an address has only local agents.
+        None => state
+            .container_instances
+            .values()
+            .find(|agent| agent.status != InstanceStatus::Inactive)
+            .map(AsRef::as_ref),
+    };
     Some(
         agent
             .map(|agent| &agent.address)

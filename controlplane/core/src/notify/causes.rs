@@ -125,13 +125,23 @@ fn follow_up(own_key: String, first: &Alert, causes: &[(Cause, String)]) -> Aler
         }
     }
 
-    Alert {
+    let whole = Alert {
         key: own_key,
-        severity: Phase::Degraded,
-        title: format!("Another cause: {}", first.title),
-        cause: format!("{:.1500}", sentences.join(" ")),
         causes: Some(keys),
         follows: Some(first.key.clone()),
         ..first.clone()
+    };
+    // The first message was only about the host's server, and named none of its services and volumes.
+    if causes
+        .iter()
+        .any(|(cause, _)| *cause == Cause::AgentDisconnected)
+    {
+        return whole;
+    }
+    Alert {
+        severity: Phase::Degraded,
+        title: format!("Another cause: {}", first.title),
+        cause: format!("{:.1500}", sentences.join(" ")),
+        ..whole
     }
 }

@@ -1,7 +1,9 @@
 //! The title, the cause and the next step of each kind of alert.
 
 use crate::ClusterState;
+use crate::advice::Step;
 use crate::health::{Health, Kind, Row, Topic};
+use crate::id::ContainerInstanceId;
 use crate::state::document::notification::{Alert, HostImpact, Phase};
 use crate::state::release::Release;
 
@@ -45,30 +47,29 @@ fn alert(row: &Row) -> Alert {
         .cluster
         .as_ref()
         .filter(|cluster| cluster.as_str() != "default");
-    let (flag, place) = cluster.map_or_else(Default::default, |cluster| {
-        (
-            format!(" --cluster {cluster}"),
-            format!(" in cluster {cluster}"),
-        )
-    });
-    let (title, next_step) = match row.kind {
-        Kind::Service => (format!("Service {name}{place} is {health}"), format!("Run `ctl why {name}{flag}` and `ctl logs {name}{flag} --since 15m`.")),
-        Kind::Schedule => (format!("Scheduled job {name}{place} failed"), format!("Fix the cause, then repeat the job with `ctl schedule run {name}{flag}`.")),
-        Kind::Backup => ("The scheduled backup failed".to_owned(), "Fix the cause, or change the destination with `ctl backup schedule`. The backup is retried within 5 minutes.".to_owned()),
+    let place = cluster.map_or_else(String::new, |cluster| format!(" in cluster {cluster}"));
+    let title = match row.kind {
+        Kind::Service => format!("Service {name}{place} is {health}"),
+        Kind::Schedule => format!("Scheduled job {name}{place} failed"),
+        Kind::Backup => "The scheduled backup failed".to_owned(),
         Kind::Volume => match row.topic {
-            Some(Topic::Loss(_)) => (format!("Volume {name}{place} lost writes in a failover"), format!("Recover what you need from the kept copy, then run `ctl volume failover {name}{flag} --acknowledge`.")),
-            Some(Topic::FailedFailover) => (format!("Volume {name}{place} cannot fail over"), format!("Choose a snapshot with `ctl volume snapshots {name}{flag}`, and pass it to `ctl volume failover`.")),
-            Some(Topic::Dispute) => (format!("Volume {name}{place} has changed since the restored backup"), format!("Run `ctl volume copies{flag}`, and choose a copy with `ctl volume use`.")),
-            None => (format!("Volume {name}{place} is {health}"), format!("Run `ctl volume snapshots {name}{flag}`.")),
+            Some(Topic::Loss(_)) => format!("Volume {name}{place} lost writes in a failover"),
+            Some(Topic::FailedFailover) => format!("Volume {name}{place} cannot fail over"),
+            Some(Topic::Dispute) => {
+                format!("Volume {name}{place} has changed since the restored backup")
+            }
+            None => format!("Volume {name}{place} is {health}"),
         },
-        Kind::Stack => (format!("Stack {name} is {}", row.detail), format!("Run `aws cloudformation describe-stack-events --stack-name {name}`.")),
-        Kind::Alarm => (format!("Alarm {name} is firing"), "Run `ctl alarm list`.".to_owned()),
-        Kind::Certificate => (format!("The certificate for {name} needs attention ({})", row.detail), "Run `ctl certificate list`.".to_owned()),
-        Kind::Instance if row.health == Health::Down => (format!("Host {name} is down"), format!("Check its power, network and agent. If it is lost, run `ctl instance deregister --force {:.8}{flag}`.", row.id)),
-        Kind::Instance => (format!("Host {name} is degraded"), "Run `ctl doctor`.".to_owned()),
-        Kind::Server => (format!("Control plane {name} is {health}"), "Run `ctl status`, and check the server's disk and journal.".to_owned()),
-        Kind::LoadBalancer => (format!("Load balancer {} is {health}", row.detail), "Run `ctl doctor`.".to_owned()),
-        Kind::ControlPlane | Kind::Task => (format!("Problem with {name}"), "Run `ctl doctor`.".to_owned()),
+        Kind::Stack => format!("Stack {name} is {}", row.detail),
+        Kind::Alarm => format!("Alarm {name} is firing"),
+        Kind::Certificate => format!(
+            "The certificate for {name} needs attention ({})",
+            row.detail
+        ),
+        Kind::Instance => format!("Host {name} is {health}"),
+        Kind::Server => format!("Control plane {name} is {health}"),
+        Kind::LoadBalancer => format!("Load balancer {} is {health}", row.detail),
+        Kind::ControlPlane | Kind::Task => format!("Problem with {name}"),
     };
     let page = match (&row.cluster, &row.failed_task) {
         (Some(cluster), _) if row.kind == Kind::Volume => {
@@ -88,7 +89,9 @@ fn alert(row: &Row) -> Alert {
         severity: severity(row),
         title,
         cause: format!("{:.1500}", row.reason.as_deref().unwrap_or(&row.detail)),
-        next_step,
+        next_step: row
+            .next_step()
+            .unwrap_or_else(|| "Run `ctl doctor`.".to_owned()),
         page,
         failed_task: row.failed_task.clone(),
         ..Alert::default()
@@ -100,15 +103,8 @@ pub(super) fn host(state: &ClusterState, address: &str, rows: &[Row], impact: Ho
     let mut rows = Vec::from_iter(rows);
     rows.sort_by_key(|row| (row.health, row.kind != Kind::Instance));
     let mut first = alert(rows[0]);
-    let mut volumes = state.volumes.iter();
-    if rows[0].health == Health::Down
-        && let Some((id, _)) =
-            volumes.find(|(_, volume)| volume.container_instance.as_str() == rows[0].id)
-    {
-        first.next_step = format!(
-            "{} Before that, fail over each of its volumes: `ctl volume failover {} --cluster {}`.",
-            first.next_step, id.name, id.cluster
-        );
+    if rows[0].kind == Kind::Instance && rows[0].health == Health::Down {
+        first.next_step = next_step_of_lost_host(state, &rows);
     }
     let others = rows[1..]
         .iter()
@@ -163,4 +159,27 @@ pub(super) fn host(state: &ClusterState, address: &str, rows: &[Row], impact: Ho
         host: Some(impact),
         ..first
     }
+}
+
+/// Lists the commands that remove a host. Its volumes come first, because their services are down.
+fn next_step_of_lost_host(state: &ClusterState, rows: &[&Row]) -> String {
+    let (mut failovers, mut removals) = (Vec::new(), Vec::new());
+    for row in rows.iter().filter(|row| row.health == Health::Down) {
+        let (Kind::Instance, Some(cluster)) = (row.kind, &row.cluster) else {
+            removals.extend(row.remedy.clone());
+            continue;
+        };
+        let host = ContainerInstanceId::new(&row.id);
+        failovers.extend(crate::volumes::failovers(state, &host));
+        removals.push(Step::Deregister(cluster.clone(), host));
+    }
+
+    if failovers.len() + removals.len() > MAX_LISTED {
+        return "Check its power, network and agent. If it is lost, take the steps that `ctl status` names.".to_owned();
+    }
+    let steps = Vec::from_iter(failovers.iter().chain(&removals).map(Step::to_string));
+    format!(
+        "Check its power, network and agent. If it is lost, run {}.",
+        steps.join(", then ")
+    )
 }

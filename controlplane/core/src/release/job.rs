@@ -72,7 +72,7 @@ pub(super) fn wait(state: &ClusterState, task: &Task, is_own: bool) -> Wait {
     match state.unknown_outcome(task) {
         Some(description) => Wait::LostJob(description),
         None if is_own => Wait::Job(task.id.clone()),
-        None => Wait::EarlierJob(task.id.clone()),
+        None => Wait::EarlierJob(task.stop_step()),
     }
 }
 

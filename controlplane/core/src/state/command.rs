@@ -103,6 +103,12 @@ pub enum Command {
         checks_copies: bool,
         at: Timestamp,
     },
+    /// Records a task that started after the restored backup, and still runs.
+    AdoptTask {
+        task: Box<NewTask>,
+        address: Option<std::net::Ipv4Addr>,
+        at: Timestamp,
+    },
     FinishRestore,
     /// Garbage-collects old records: stopped tasks, deleted services and task definitions, and deregistered instances.
     Forget {

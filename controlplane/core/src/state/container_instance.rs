@@ -240,6 +240,15 @@ impl ClusterState {
             .is_some_and(|host| host.agent_connected)
     }
 
+    /// Returns the registered instances on the host that has this address or DNS name.
+    pub fn agents_at<'a>(&'a self, host: &'a str) -> impl Iterator<Item = &'a ContainerInstance> {
+        let agents = self.container_instances.values().map(AsRef::as_ref);
+        agents.filter(move |agent: &&ContainerInstance| {
+            agent.status != InstanceStatus::Inactive
+                && (host == agent.address || host.split('.').next() == Some(&agent.host_name))
+        })
+    }
+
     /// Returns a host's name, or its ID if the host is forgotten.
     #[must_use]
     pub fn host_name<'a>(&'a self, host: &'a ContainerInstanceId) -> &'a str {

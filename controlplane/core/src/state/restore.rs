@@ -12,6 +12,8 @@ use super::ClusterState;
 use super::task::{LastStatus, StopCode, TaskStateChange};
 use crate::Timestamp;
 
+pub(crate) const FORGOTTEN_STOP: &str = "Task was stopped after the restored backup was taken";
+
 /// Returns the first version of a restored state. It must exceed every version that a host has seen, because hosts reject older ones.
 ///
 /// Earlier restores of this or another backup count too, so the version is the time in microseconds. No cluster applies commands that fast.
@@ -73,8 +75,7 @@ impl ClusterState {
             && known.or(change.stop_code).is_none()
         {
             change.stop_code = Some(StopCode::ServiceSchedulerInitiated);
-            change.stopped_reason =
-                Some("Task was stopped after the restored backup was taken".to_owned());
+            change.stopped_reason = Some(FORGOTTEN_STOP.to_owned());
         }
     }
 }

@@ -26,6 +26,7 @@ use std::net::Ipv4Addr;
 use serde::{Deserialize, Serialize};
 
 use crate::Timestamp;
+use crate::advice::Step;
 use crate::id::{
     ClusterName, ContainerInstanceId, DeploymentId, ServiceId, ServiceName, TargetGroupName,
     TaskDefinitionId, TaskId,
@@ -344,6 +345,36 @@ impl NewTask {
     }
 }
 
+impl Task {
+    /// Returns the report of a stop that no agent has seen.
+    pub(crate) fn end(&self, code: StopCode, reason: &str, at: Timestamp) -> TaskStateChange {
+        let mut containers = self.containers.clone();
+        for container in &mut containers {
+            container.last_status = LastStatus::Stopped;
+        }
+        TaskStateChange {
+            task: self.id.clone(),
+            container_instance: self.container_instance.clone(),
+            last_status: LastStatus::Stopped,
+            containers,
+            health: HealthStatus::Unknown,
+            times: TaskTimes {
+                stopped: Some(at),
+                ..self.times
+            },
+            stop_code: Some(code),
+            stopped_reason: Some(reason.to_owned()),
+            address: None,
+            ports: None,
+            unclean_stop: None,
+        }
+    }
+
+    pub(crate) fn stop_step(&self) -> Step {
+        Step::StopTask(self.cluster.clone(), self.id.clone())
+    }
+}
+
 impl ClusterState {
     /// Returns `false` if the task has been told to stop but its agent is disconnected and cannot report the stop.
     pub(crate) fn can_report_stop(&self, task: &Task) -> bool {
@@ -367,7 +398,7 @@ impl ClusterState {
                 "task {} on host {}, which is not connected. The task may still run. When you know that it does not, run {}",
                 task.id,
                 host.host_name,
-                crate::advice::stop_task(task.id.as_str())
+                task.stop_step()
             )
         })
     }

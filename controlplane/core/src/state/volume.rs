@@ -69,6 +69,14 @@ impl TaskDefinition {
 }
 
 impl ClusterState {
+    pub(crate) fn volumes_on<'a>(
+        &'a self,
+        host: &'a ContainerInstanceId,
+    ) -> impl Iterator<Item = &'a VolumeId> {
+        let volumes = self.volumes.iter();
+        volumes.filter_map(move |(id, volume)| (volume.container_instance == *host).then_some(id))
+    }
+
     #[must_use]
     pub fn volumes_of(&self, task: &Task) -> Vec<VolumeId> {
         self.task_definitions

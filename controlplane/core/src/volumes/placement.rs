@@ -8,6 +8,7 @@ use crate::id::{ContainerInstanceId, VolumeId};
 use crate::scheduler::{Demand, Scratch};
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::service::Service;
+use crate::state::task::LastStatus;
 use crate::state::volume::{CAPABILITY, Store};
 use crate::{ClusterState, Rejection};
 
@@ -112,6 +113,8 @@ pub(super) fn destination(
     let mut hosts = Vec::from_iter(
         peers(state, id).filter(|host| wanted.is_none_or(|wanted| host.id == *wanted)),
     );
+    // The registry may have been lost with the volume's host, and an imported image is in no registry.
+    let is_urgent = !state.is_connected(&state.volume(id)?.container_instance);
     hosts.sort_by_cached_key(|host| {
         let services = group.users.iter().filter_map(|user| user.service);
         let has_sibling = services
@@ -122,6 +125,7 @@ pub(super) fn destination(
             !host.takes_tasks(),
             host.architecture() != architecture,
             has_sibling,
+            is_urgent && !has_images(state, group, host),
             state
                 .volume_jobs()
                 .any(|job| job.destination() == Some(&host.id)),
@@ -146,6 +150,22 @@ pub(super) fn destination(
         "Volume {} cannot go to another host: {reason}.",
         id.name
     )))
+}
+
+/// Returns whether a host's tasks use all images of a group.
+fn has_images(state: &ClusterState, group: &Group<'_>, host: &ContainerInstance) -> bool {
+    let running = state
+        .live_tasks_on(&host.id)
+        .filter(|task| task.last_status == LastStatus::Running);
+    let definitions = running.filter_map(|task| state.task_definitions.get(&task.task_definition));
+    let containers = definitions.flat_map(|definition| &definition.content.containers);
+    let images = BTreeSet::from_iter(containers.map(|container| &container.image));
+
+    let mut needed = group
+        .users
+        .iter()
+        .flat_map(|user| &user.definition.content.containers);
+    needed.all(|container| images.contains(&container.image))
 }
 
 /// Asks the scheduler to place the group's tasks in a state in which the volumes have moved. With `displaces`, the room of tasks with a

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::group::Group;
 use super::placement;
+use crate::advice::VolumeStep;
 use crate::id::{ContainerInstanceId, VolumeId};
 use crate::state::volume::{
     CAPABILITY, Job, JobKind, Part, Phase, Repository, RepositoryId, Snapshot, Store,
@@ -185,9 +186,10 @@ impl Planner<'_> {
         self.state.restore_obstacle(id).map_or(Ok(()), reject)?;
         if !self.state.is_connected(host) {
             return reject(format!(
-                "Volume {} is on host {}, which is disconnected. If the host is lost, run `ctl volume failover {0}`.",
+                "Volume {} is on host {}, which is disconnected. If the host is lost, run {}.",
                 id.name,
-                self.state.host_name(host)
+                self.state.host_name(host),
+                id.step(VolumeStep::FailOver)
             ));
         }
         self.check_capability(host).map(|()| host)

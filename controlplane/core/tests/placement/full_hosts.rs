@@ -228,7 +228,7 @@ fn the_move_that_why_names_makes_room() {
     let named = fleet
         .wanted("app")
         .into_iter()
-        .find(|task| advice.contains(&format!("`ctl task move {}`", task.id)))
+        .find(|task| advice.contains(&format!("`ctl task move {} --cluster default`", task.id)))
         .unwrap();
     let tasks = vec![move_task(&fleet.state, &named, fleet.ids.task_id(), fleet.now).unwrap()];
     fleet.apply(Command::StartTasks {

@@ -1,5 +1,6 @@
 //! Task placement scenarios on small fleets.
 
+mod adoption;
 mod architectures;
 mod clock_corrections;
 mod cloud;

@@ -157,7 +157,7 @@ fn the_advice_names_the_last_of_several_newer_copies() {
             ..template.clone()
         }));
         fleet.report_copies(&records, &ALL);
-        let advice = format!("Then run `ctl volume use data {last}`");
+        let advice = format!("Then run `ctl volume use data {last} --cluster default`");
         fleet.assert_data_health(Health::Down, &advice);
 
         // A backup from the time of the dispute gives the same advice.
@@ -255,7 +255,10 @@ fn a_replaced_copy_is_not_recommended_while_its_successor_may_be_on_a_silent_hos
     fleet.report_copies(&records, &["c"]);
     fleet.assert_data_health(
         Health::Down,
-        &format!("Then run `ctl volume use data {}`", newer.generation),
+        &format!(
+            "Then run `ctl volume use data {} --cluster default`",
+            newer.generation
+        ),
     );
 }
 

@@ -58,6 +58,95 @@ fn a_lost_host_is_one_incident_that_names_only_what_it_ran() {
 }
 
 #[test]
+fn a_host_that_goes_down_after_its_server_was_reported_is_news() {
+    let mut fleet = Fleet::with_database(&[]);
+    fleet.run_jobs_for(90);
+    let server = |id: i64| health::Server {
+        id,
+        host: Some(format!("10.0.0.{id}")),
+        votes: true,
+        trouble: (id == 1).then(String::new),
+        ..health::Server::default()
+    };
+    let observed = HealthObservations {
+        servers: (1..=3).map(server).collect(),
+        ..HealthObservations::default()
+    };
+
+    let mut tracker = Tracker::default();
+    for second in 0..60 {
+        if second == 30 {
+            fleet.set_agent_connected("a", false);
+        }
+        run_jobs(&mut fleet);
+        let problems = health::problems(health::rows(&fleet.state, &observed, fleet.now));
+        for command in tracker.decide(&fleet.state, problems, &observed.servers, fleet.now) {
+            fleet.apply(command);
+        }
+    }
+
+    let [first, second] = notify::incidents(&fleet.state).try_into().unwrap();
+    assert!(first.alert.title.contains("server 1 is down"), "{first:?}");
+    assert!(second.alert.title.contains("Host a is down"), "{second:?}");
+    assert!(
+        second.alert.cause.contains("nowhere else: db"),
+        "{second:?}"
+    );
+    let commands = Vec::from_iter(second.alert.next_step.split('`').skip(1).step_by(2));
+    let expected = [
+        "ctl volume failover data --cluster default",
+        "ctl instance deregister a --force --cluster default",
+        "ctl server delete 1",
+    ];
+    assert_eq!(commands, expected);
+}
+
+#[test]
+fn the_commands_for_a_lost_host_fail_over_each_group_once_and_end_without_a_snapshot() {
+    let mut fleet = Fleet::of_peers(&["a"]);
+    fleet.create_writer("db", &["data", "wal"], &[], |_| {});
+    fleet.create_writer("cache", &["scratch"], &[("snapshot-every", "off")], |_| {});
+    fleet.join_peer("b");
+    fleet.run_jobs_for(200);
+    fleet.set_agent_connected("a", false);
+    observe(&mut fleet, 30, run_jobs);
+    let page = notify::incidents(&fleet.state).remove(0).alert.next_step;
+    assert_eq!(page.matches("ctl volume failover").count(), 1, "{page}");
+
+    let commands = |fleet: &Fleet| {
+        let rows = health::rows(&fleet.state, &HealthObservations::default(), fleet.now);
+        let remedies = rows.into_values().filter_map(|row| row.remedy);
+        Vec::from_iter(remedies.map(|step| step.command().replace(" --cluster default", "")))
+    };
+    fleet.start_job(fleet.planner().failover(&data(), None, None));
+    fleet.run_jobs_for(30);
+    assert_eq!(commands(&fleet), ["ctl instance deregister a --force"]);
+
+    fleet.apply(roadstead_core::Command::DeregisterContainerInstance {
+        id: roadstead_core::id::ContainerInstanceId::new("a"),
+        force: true,
+        at: fleet.now,
+    });
+    assert_eq!(commands(&fleet), ["ctl volume delete scratch"]);
+}
+
+#[test]
+fn a_failover_prefers_a_host_that_runs_the_image() {
+    for host in ["b", "c"] {
+        let mut fleet = Fleet::with_database(&[]);
+        let constraint =
+            crate::fleet::member_of(&format!("attribute:ecs.availability-zone == {host}"));
+        fleet.create("other", 1, |spec| {
+            spec.settings.placement_constraints = vec![constraint];
+        });
+        fleet.run_jobs_for(90);
+        fleet.set_agent_connected("a", false);
+        let job = fleet.planner().failover(&data(), None, None).unwrap();
+        assert_eq!(job.host.as_str(), host);
+    }
+}
+
+#[test]
 fn the_loss_of_an_automatic_failover_is_a_problem_until_it_is_acknowledged() {
     let mut fleet = Fleet::with_database(&[("failover-after", "30s")]);
     fleet.run_jobs_for(60);
@@ -108,7 +197,7 @@ fn a_failover_that_cannot_read_the_bucket_names_a_snapshot_on_a_host() {
     let [host, volume] = incidents.try_into().unwrap();
     assert!(host.starts_with("Host a is down"), "{host}");
     let advice = format!(
-        "If bucket https://s3.example/snapshots cannot be read, `ctl volume failover data --snapshot {on_host:.8}`"
+        "If bucket https://s3.example/snapshots cannot be read, `ctl volume failover data --snapshot {on_host:.8} --cluster default`"
     );
     assert!(
         volume.starts_with("Volume data cannot fail over") && volume.contains(&advice),

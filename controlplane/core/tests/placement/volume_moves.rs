@@ -254,6 +254,7 @@ fn a_failover_does_not_undo_a_restore_silently() {
 #[test]
 fn the_notification_of_a_lost_host_advises_a_failover() {
     let (mut fleet, mut tracker) = (Fleet::with_database(&[]), notify::Tracker::default());
+    fleet.run_jobs_for(90);
     fleet.set_agent_connected("a", false);
     for _ in 0..12 {
         fleet.skip_seconds(5);

@@ -94,7 +94,7 @@ fn failed_snapshots_back_off_and_then_try_another_host() {
         fleet.fail_job(Cause::UnreachablePeer);
         fleet.assert_data_health(
             Health::Degraded,
-            "no space left. To retry now, run `ctl volume snapshot data`.",
+            "no space left. To retry now, run `ctl volume snapshot data --cluster default`.",
         );
         fleet.skip_seconds(backoff - 1);
         assert!(fleet.schedule_jobs().is_empty());

@@ -33,7 +33,6 @@ use crate::{Config, clock, disk};
 pub(crate) const NAME: &str = "recovery-key";
 /// The destination by which a request selects this schedule.
 pub(crate) const DESTINATION: &str = "hosts";
-pub(crate) const MISSING: &str = "There is none, so losing the servers loses the state, the secrets and the key to every volume snapshot. Run `ctl backup key`.";
 /// `ctl server init` leaves the public key in this file of the data directory, until the first leader stores it.
 pub const RECIPIENT_FILE: &str = "recovery-key.pub";
 /// In the data directory of each role that stores backups.
@@ -65,6 +64,7 @@ pub(crate) fn new_schedule(recipient: String) -> Schedule {
         last: None,
         failure: None,
         hosts: Vec::new(),
+        server: None,
     }
 }
 

@@ -95,6 +95,8 @@ impl Resumption {
     ) -> Result<(), Status> {
         let mut agents = hosts.inspect(&InspectHostsRequest::default()).await?;
         agents.retain(|host| host.role() == Role::Agent.name());
+        Box::pin(super::adoption::run(node, hosts, &agents)).await?;
+
         let state = node.newest();
         let unknown_tasks =
             Vec::from_iter(agents.iter().flat_map(|agent| unknown_tasks(&state, agent)));

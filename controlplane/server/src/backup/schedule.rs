@@ -66,9 +66,18 @@ pub(crate) fn job<'a>(sources: Sources) -> Job<'a> {
 async fn write_if_due(sources: Sources) -> Result<(), JobError> {
     let (state, at) = (sources.store.newest(), clock::now());
     let schedule = document::find::<Schedule>(&state, NAME).ok().flatten();
-    let Some(schedule) = schedule.filter(|schedule| schedule.is_due(at)) else {
+    let Some(mut schedule) = schedule else {
         return Ok(());
     };
+    // The directory may have been on that server's own disk.
+    let node = &sources.store.node;
+    let is_member = |id| node.members().iter().any(|member| member.id == id);
+    schedule
+        .last
+        .take_if(|_| !schedule.server.is_none_or(is_member));
+    if !schedule.is_due(at) {
+        return Ok(());
+    }
 
     let left_out = left_out(&sources, &state, &schedule);
     let written = Box::pin(write(&sources, &state, &schedule, &left_out))
@@ -85,6 +94,7 @@ async fn write_if_due(sources: Sources) -> Result<(), JobError> {
             Ok(backup) => Schedule {
                 last: Some((at, backup.clone())),
                 failure: lack(&left_out).map(|lack| (at, lack)),
+                server: matches!(known.destination, Destination::Folder(_)).then(|| node.id()),
                 ..known
             },
             Err(reason) => Schedule {

@@ -137,6 +137,10 @@ async fn notify(api: Api) {
         .await;
 }
 
+async fn check_server_hosts(api: Api) {
+    reconcile::check_server_hosts(&*api.node, api.services.leader_terms.clone()).await;
+}
+
 fn background(api: &Api) -> Vec<BoxFuture<'static, ()>> {
     let Services {
         config,
@@ -183,6 +187,7 @@ fn background(api: &Api) -> Vec<BoxFuture<'static, ()>> {
             Arc::clone(audit),
         ))),
         until_stop(Box::pin(notify(api.clone()))),
+        until_stop(Box::pin(check_server_hosts(api.clone()))),
         until_stop(Box::pin(renewal::keep(
             Arc::clone(config),
             Arc::clone(node),

@@ -292,7 +292,7 @@ pub(super) fn merge(
 }
 
 /// Converts an agent's report of one task.
-pub(super) fn task_state_change(
+pub(crate) fn task_state_change(
     instance: &ContainerInstanceId,
     observed: agent::ObservedTask,
 ) -> Result<TaskStateChange, Status> {

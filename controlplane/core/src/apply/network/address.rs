@@ -3,6 +3,7 @@
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
+use crate::id::ContainerInstanceId;
 use crate::state::network::ADDRESS_REUSE_DELAY;
 use crate::state::task::{NewTask, Task};
 use crate::state::task_definition::{NetworkMode, TaskDefinition};
@@ -41,6 +42,23 @@ impl ClusterState {
             .collect::<Result<_, _>>()?;
         self.network.hosts = hosts;
         Ok(addresses)
+    }
+
+    /// Records an address that a task already has.
+    pub(in crate::apply) fn claim_address(
+        &mut self,
+        id: &ContainerInstanceId,
+        address: Ipv4Addr,
+    ) -> Result<(), Rejection> {
+        let is_in_subnet = self
+            .member(id)
+            .is_some_and(|member| member.subnet.task_addresses().any(|own| own == address));
+        let host = self.network.hosts.get_mut(id);
+        let host = host.filter(|host| is_in_subnet && host.taken.get(&address) != Some(&None));
+        let host =
+            host.ok_or_else(|| Rejection::stale(format!("address {address} is not free")))?;
+        Arc::make_mut(host).taken.insert(address, None);
+        Ok(())
     }
 
     pub(in crate::apply) fn release_address(&mut self, task: &Task, at: Timestamp) {

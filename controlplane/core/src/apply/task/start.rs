@@ -1,6 +1,7 @@
 //! Starts a batch of placed tasks atomically.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use crate::deployment::incumbent;
@@ -21,9 +22,46 @@ impl ClusterState {
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
         let definitions = self.check_start(&tasks)?;
+        for (new, definition) in tasks.iter().zip(&definitions) {
+            self.check_volumes_are_ready(
+                &definition.shared_volumes(&new.cluster, new.settings.replica),
+            )?;
+        }
         self.check_distinct(&tasks)?;
         crate::deployment::check_ceiling(self, &tasks)?;
         let addresses = self.assign_addresses(&tasks, &definitions, at)?;
+        Ok(self.insert_tasks(tasks, definitions, addresses, at))
+    }
+
+    /// The task need not wait for the hosts' volume copies, because it already runs. It stops like any other if a newer copy turns up.
+    pub(in crate::apply) fn adopt_task(
+        &mut self,
+        task: NewTask,
+        address: Option<Ipv4Addr>,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        if !self.is_being_restored() {
+            return Err(Rejection::stale("the restore is finished"));
+        }
+        let tasks = vec![task];
+        let definitions = self.check_start(&tasks)?;
+        // The scheduler could choose other devices than those that the task has.
+        if tasks[0].reservation(&definitions[0]).gpus > 0 {
+            return Err(Rejection::stale("a task with GPUs cannot be adopted"));
+        }
+        if let Some(address) = address {
+            self.claim_address(&tasks[0].container_instance, address)?;
+        }
+        Ok(self.insert_tasks(tasks, definitions, vec![address], at))
+    }
+
+    fn insert_tasks(
+        &mut self,
+        tasks: Vec<NewTask>,
+        definitions: Vec<Arc<TaskDefinition>>,
+        addresses: Vec<Option<Ipv4Addr>>,
+        at: Timestamp,
+    ) -> Vec<Event> {
         if addresses.iter().any(Option::is_some) {
             self.security_groups_changed();
         }
@@ -70,7 +108,7 @@ impl ClusterState {
         if let Some(cluster) = cluster {
             self.note_started(&cluster, &started, at);
         }
-        Ok(events)
+        events
     }
 
     /// Checks each placement against the free resources, accounting for earlier tasks in the batch.
@@ -161,12 +199,7 @@ impl ClusterState {
         Ok(definitions)
     }
 
-    fn check_volume_access(
-        &self,
-        new: &NewTask,
-        definition: &TaskDefinition,
-        volumes: &[VolumeId],
-    ) -> Result<(), Rejection> {
+    fn check_volumes_are_ready(&self, volumes: &[VolumeId]) -> Result<(), Rejection> {
         if let Some(obstacle) = volumes.iter().find_map(|id| self.restore_obstacle(id)) {
             return Err(Rejection::client(obstacle));
         }
@@ -176,6 +209,15 @@ impl ClusterState {
                 volume.name
             )));
         }
+        Ok(())
+    }
+
+    fn check_volume_access(
+        &self,
+        new: &NewTask,
+        definition: &TaskDefinition,
+        volumes: &[VolumeId],
+    ) -> Result<(), Rejection> {
         if let Some(service) = new.service_id().and_then(|id| self.services.get(&id))
             && let Some(conflict) =
                 writers::conflict(self, service, definition, &new.container_instance)

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::id::{TargetGroupName, TaskId};
 use crate::state::ClusterState;
 use crate::state::task::status::TaskStateChange;
-use crate::state::task::{HealthStatus, LastStatus, StopCode, TargetHealth, Task, TaskTimes};
+use crate::state::task::{HealthStatus, LastStatus, StopCode, TargetHealth, Task};
 use crate::{Event, Rejection, Timestamp};
 
 impl ClusterState {
@@ -89,27 +89,7 @@ impl ClusterState {
         reason: &str,
         at: Timestamp,
     ) -> Option<Event> {
-        let task = self.tasks.get(id)?;
-        let mut containers = task.containers.clone();
-        for container in &mut containers {
-            container.last_status = LastStatus::Stopped;
-        }
-        let change = TaskStateChange {
-            task: id.clone(),
-            container_instance: task.container_instance.clone(),
-            last_status: LastStatus::Stopped,
-            containers,
-            health: HealthStatus::Unknown,
-            times: TaskTimes {
-                stopped: Some(at),
-                ..task.times
-            },
-            stop_code: Some(code),
-            stopped_reason: Some(reason.to_owned()),
-            address: None,
-            ports: None,
-            unclean_stop: None,
-        };
+        let change = self.tasks.get(id)?.end(code, reason, at);
         self.task_state_change(change, at)
     }
 

@@ -110,7 +110,7 @@ impl ClusterState {
             return Err(Rejection::client(format!(
                 "Automatic failover cannot be changed while host {} is disconnected. Run {}.",
                 self.host_name(&host),
-                advice::fail_over(&id.name)
+                id.step(advice::VolumeStep::FailOver)
             )));
         }
         if new.failover_after != old.failover_after {

@@ -28,6 +28,9 @@ pub struct Schedule {
     /// The other hosts that have the latest backup. Only the recovery key's schedule has any, and older servers never rewrite it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hosts: Vec<String>,
+    /// The server whose directory has the latest backup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub server: Option<u64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

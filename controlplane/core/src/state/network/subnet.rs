@@ -69,7 +69,7 @@ impl Subnet {
         self.0.addr().to_bits().abs_diff(other.0.addr().to_bits()) >> (32 - PREFIX)
     }
 
-    pub(super) fn task_addresses(self) -> Ipv4AddrRange {
+    pub(crate) fn task_addresses(self) -> Ipv4AddrRange {
         Ipv4AddrRange::new(self.nth(16), self.0.broadcast().saturating_sub(1))
     }
 

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::VolumeFiles;
 use crate::ClusterState;
-use crate::advice::Dispute;
+use crate::advice::{Dispute, Step, VolumeStep};
 use crate::id::{ClusterName, ContainerInstanceId, VolumeId};
 use crate::state::container_instance::InstanceStatus;
 
@@ -158,6 +158,19 @@ impl ClusterState {
     /// Explains why a volume needs operator action, and how to resolve it.
     #[must_use]
     pub fn dispute(&self, id: &VolumeId) -> Option<String> {
+        let (dispute, files) = self.find_dispute(id)?;
+        let host = self.host_name(&files.container_instance);
+        Some(dispute.describe(id, files.generation, host))
+    }
+
+    /// Returns the command that chooses the newest copy that any host has, unless a silent host may have a newer one.
+    pub(crate) fn dispute_remedy(&self, id: &VolumeId) -> Option<Step> {
+        let (dispute, files) = self.find_dispute(id)?;
+        let is_certain = !matches!(dispute, Dispute::SilentHosts(_));
+        is_certain.then(|| id.step(VolumeStep::UseCopy(files.generation)))
+    }
+
+    fn find_dispute(&self, id: &VolumeId) -> Option<(Dispute, &VolumeFiles)> {
         let current = self.files_of(id);
         let copies = self.disputed_copies().filter(|(_, other)| *other == id);
         // The volume may have been replaced several times since the backup. The advice must name the last copy.
@@ -181,8 +194,7 @@ impl ClusterState {
             (None, Some(current)) if current == *files => Dispute::Replaced,
             (None, Some(current)) => Dispute::NewerThan(current.generation),
         };
-        let host = self.host_name(&files.container_instance);
-        Some(dispute.describe(id, files.generation, host))
+        Some((dispute, files))
     }
 
     /// Names the registered hosts that have not reported their copies since the restore.

@@ -195,9 +195,9 @@ impl ClusterState {
                 .find(|snapshot| snapshot.is_manual || is_down)
             {
                 let advice = if is_down {
-                    advice::fail_over(&id.name)
+                    id.step(advice::VolumeStep::FailOver)
                 } else {
-                    advice::delete_snapshot(&id.name, &snapshot.id)
+                    id.step(advice::VolumeStep::DeleteSnapshot(snapshot.id.clone()))
                 };
                 return Err(Rejection::invalid(format!(
                     "The instance stores snapshot {:.8} of volume {}. Run {advice} first, or deregister with force.",

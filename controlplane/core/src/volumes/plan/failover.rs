@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::{Planner, reject};
 use crate::Rejection;
+use crate::advice::VolumeStep;
 use crate::id::{ContainerInstanceId, VolumeId};
 use crate::state::volume::{Job, JobKind, Snapshot};
 use crate::volumes::group::Group;
@@ -24,9 +25,9 @@ impl Planner<'_> {
         state.restore_obstacle(id).map_or(Ok(()), reject)?;
         if state.is_connected(&from) {
             return reject(format!(
-                "Host {} is connected, so a failover would lose data needlessly. Run `ctl volume move {}` instead. If you have just powered the host off, try again in 15 seconds.",
+                "Host {} is connected, so a failover would lose data needlessly. Run {} instead. If you have just powered the host off, try again in 15 seconds.",
                 state.host_name(&from),
-                id.name
+                id.step(VolumeStep::Move)
             ));
         }
         let group = Group::around(state, id);

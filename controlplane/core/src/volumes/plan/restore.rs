@@ -1,6 +1,7 @@
 //! Plans restores and drills: the snapshot to read, and the host that reads it.
 
 use super::{Planner, reject};
+use crate::advice::VolumeStep;
 use crate::id::{ContainerInstanceId, VolumeId};
 use crate::state::volume::{CAPABILITY, Job, JobKind, Repository, Snapshot};
 use crate::volumes::group::Group;
@@ -155,8 +156,9 @@ pub fn find_snapshot<'a>(
     match found[..] {
         [only] => Ok(only),
         [] => reject(format!(
-            "Volume {} has no snapshot '{prefix:.64}'. List its snapshots with `ctl volume snapshots {0}`.",
-            id.name
+            "Volume {} has no snapshot '{prefix:.64}'. List its snapshots with {}.",
+            id.name,
+            id.step(VolumeStep::ListSnapshots)
         )),
         _ => reject(format!(
             "Several snapshots of volume {} start with {prefix}. Give more of the ID.",

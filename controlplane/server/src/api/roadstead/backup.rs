@@ -123,6 +123,7 @@ async fn checked(
         last: None,
         failure: None,
         hosts: Vec::new(),
+        server: None,
     })
 }
 

@@ -42,7 +42,12 @@ async fn give_order(api: &Api, order: Order) -> Result<Answer, Status> {
     let kind = order
         .kind
         // Only the leader's own jobs send these.
-        .filter(|kind| !matches!(kind, Kind::RunHostCommand(_) | Kind::StoreBackup(_)))
+        .filter(|kind| {
+            !matches!(
+                kind,
+                Kind::RunHostCommand(_) | Kind::StoreBackup(_) | Kind::DescribeHostTasks(_)
+            )
+        })
         .ok_or_else(|| Status::invalid_argument("this server does not support that command"))?;
     let stops_role = matches!(
         kind,

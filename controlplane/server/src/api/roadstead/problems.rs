@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
+use roadstead_core::advice::Step;
 use roadstead_core::alarm::Action;
 use roadstead_core::health::{self, Health, HealthObservations, Row, Server, Traffic, unreadable};
 use roadstead_core::id::ServiceId;
@@ -24,7 +25,6 @@ use crate::access::aws_roles;
 use crate::api::table::prelude::{Global, InCluster, Viewer, on, read};
 use crate::api::table::{Check, Request, Requirement, Spec};
 use crate::api::{Api, operations};
-use crate::backup::recovery_key;
 use crate::blocking::blocking;
 use crate::clock;
 use crate::convert::name;
@@ -102,6 +102,8 @@ async fn list(api: &Api, request: ListProblemsRequest) -> Result<ListProblemsRes
             }
             .to_owned(),
         ),
+        next_step: row.next_step(),
+        command: row.remedy.as_ref().map(Step::command),
         kind: Some(row.kind.name().to_owned()),
         cluster: row.cluster.map(|cluster| cluster.to_string()),
         name: Some(row.name),
@@ -266,10 +268,7 @@ async fn observe_servers(api: &Api, observed: &mut HealthObservations) -> Result
     observed.load_balancers = nodes
         .map(|node| (node.id().to_owned(), node.trouble.or(node.warning)))
         .collect();
-    if status.recovery.is_some_and(|recovery| recovery.lacks_key()) {
-        let problem = recovery_key::MISSING.to_owned();
-        observed.problems.insert("recovery key", vec![problem]);
-    }
+    observed.lacks_recovery_key = status.recovery.is_some_and(|recovery| recovery.lacks_key());
     observed.problems.extend([
         ("task network", status.network_problems),
         ("registry", status.registry_problems),

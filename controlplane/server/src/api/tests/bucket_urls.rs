@@ -99,6 +99,7 @@ async fn a_stored_password_is_not_shown() {
 
     let backups = Schedule {
         hosts: Vec::new(),
+        server: None,
         every: Duration::from_hours(1),
         destination: Destination::Bucket {
             url: stored.url,

@@ -126,7 +126,7 @@ async fn an_unreadable_restriction_blocks_only_its_own_resources_and_can_be_dele
             .problems
             .iter()
             .find(|problem| problem.name() == label);
-        let next_step = format!("`ctl doctor --delete-unreadable '{label}'`");
+        let next_step = format!("`ctl doctor --delete-unreadable {label}`");
         assert!(problem.unwrap().reason().contains(&next_step));
 
         server

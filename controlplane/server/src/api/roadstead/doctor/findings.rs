@@ -155,27 +155,13 @@ pub(super) fn of(
 
 /// Turns a row that is down or degraded into a finding. A one-off task that has failed is its owner's concern.
 pub(super) fn from_health(row: Row) -> Option<Finding> {
-    let cluster = row
-        .cluster
-        .as_ref()
-        .filter(|name| name.as_str() != "default");
-    let cluster = cluster.map_or_else(String::new, |name| format!(" --cluster {name}"));
-    let advice = match row.kind {
-        // Backups have a check of their own.
-        Kind::Task | Kind::Backup => return None,
-        Kind::Schedule => format!("Run `ctl schedule describe {}{cluster}`.", row.name),
-        Kind::Service | Kind::Instance => format!("Run `ctl why {}{cluster}`.", row.name),
-        Kind::Volume => format!("Run `ctl volume snapshots {}{cluster}`.", row.name),
-        Kind::Stack => format!(
-            "Run `aws cloudformation describe-stack-events --stack-name {}`.",
-            row.name
-        ),
-        Kind::Alarm => format!("Run `ctl alarm describe {}`.", row.name),
-        Kind::Certificate => "Run `ctl certificate list`.".to_owned(),
-        Kind::Server | Kind::LoadBalancer | Kind::ControlPlane => {
-            "Check the servers' journals.".to_owned()
-        }
-    };
+    // Backups have a check of their own.
+    if matches!(row.kind, Kind::Task | Kind::Backup) {
+        return None;
+    }
+    let advice = row
+        .next_step()
+        .unwrap_or_else(|| "Check the servers' journals.".to_owned());
     Some(Finding {
         severity: Severity::of(row.health == Health::Down),
         check: "health",

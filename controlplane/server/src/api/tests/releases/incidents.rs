@@ -1,7 +1,10 @@
 //! Tests of commands that are repeated, overlap, or meet a lost host.
 
 use roadstead_core::Command;
+use roadstead_core::health::{self, HealthObservations, Kind, Row};
 use roadstead_core::state::task::StopCode;
+use roadstead_proto::console::{RunScheduleRequest, schedules_rpc};
+use serde_json::json;
 
 use super::fixture::{File, Fixture, tag};
 use super::project_problems;
@@ -92,7 +95,7 @@ async fn a_job_on_a_lost_host_is_a_problem_until_its_task_is_stopped() {
     for text in [project_problems(&fixture).concat(), waiting_for] {
         assert!(text.contains(&format!("on host {host}")), "{text}");
         assert!(
-            text.contains(&format!("`ctl task stop {}`", job.id)),
+            text.contains(&format!("`ctl task stop {} --cluster default`", job.id)),
             "{text}"
         );
     }
@@ -119,4 +122,50 @@ async fn a_job_on_a_lost_host_is_a_problem_until_its_task_is_stopped() {
             .contains("its result is unknown"),
         "{release:?}"
     );
+}
+
+fn problems(fixture: &Fixture, kind: Kind) -> Vec<Row> {
+    let (state, observed) = (fixture.server.api.newest(), HealthObservations::default());
+    let mut rows = health::problems(health::rows(&state, &observed, clock::now()));
+    rows.retain(|row| row.kind == kind);
+    rows
+}
+
+#[tokio::test]
+async fn a_scheduled_run_on_a_lost_host_is_a_problem_until_its_task_is_stopped() {
+    let schedule = json!({"name": "report", "scheduleExpression": "rate(1 day)", "skipIfRunning": true, "runTask": {"taskDefinition": "report"}});
+    let file = File::new("").definition("report", "app:slow");
+    let fixture = Fixture::with(file.add("schedules", schedule)).await;
+    let server = &fixture.server;
+    let run = RunScheduleRequest {
+        cluster: None,
+        name: Some("report".to_owned()),
+    };
+    server
+        .grpc(&schedules_rpc::RunSchedule.0, &run)
+        .await
+        .unwrap();
+    fixture.until_a_slow_task_runs().await;
+
+    let state = server.api.newest();
+    let task = state.tasks.values().next().unwrap();
+    let lose = Command::SetAgentConnected {
+        id: task.container_instance.clone(),
+        connected: false,
+        at: clock::now(),
+    };
+    server.api.write(lose).await.unwrap();
+    let commands = || {
+        let rows = problems(&fixture, Kind::Schedule).into_iter();
+        Vec::from_iter(rows.filter_map(|row| Some(row.remedy?.command())))
+    };
+    assert_eq!(
+        commands(),
+        [format!("ctl task stop {} --cluster default", task.id)]
+    );
+
+    server
+        .ok("ecs:StopTask", json!({"task": task.id.as_str()}))
+        .await;
+    assert_eq!(commands(), [""; 0]);
 }
