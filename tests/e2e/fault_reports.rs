@@ -3,7 +3,7 @@
 mod data;
 mod disk;
 mod exposure;
-mod notifications;
+pub(crate) mod notifications;
 mod releases;
 
 use std::time::Duration;

@@ -5,6 +5,7 @@ mod certificates;
 mod copies;
 mod drills;
 mod keepalived;
+mod lost_host;
 mod patching;
 mod scripts;
 mod story;

@@ -24,10 +24,10 @@ use super::{cluster, ctl, ctl_json};
 /// A service stays on the problem list for some minutes after a task has failed.
 const DEADLINE: Duration = Duration::from_mins(12);
 
-struct Webhook(mpsc::UnboundedReceiver<Value>);
+pub(crate) struct Webhook(mpsc::UnboundedReceiver<Value>);
 
 impl Webhook {
-    async fn add(hosts: &Hosts) -> anyhow::Result<Self> {
+    pub(crate) async fn add(hosts: &Hosts) -> anyhow::Result<Self> {
         let route = UdpSocket::bind("0.0.0.0:0")?;
         route.connect((hosts[0].address(), 1))?;
         let listener = TcpListener::bind((route.local_addr()?.ip(), 0)).await?;
@@ -56,7 +56,7 @@ impl Webhook {
     }
 
     /// Checks the next message, so an extra one fails the test.
-    async fn expect(&mut self, status: &str, texts: &[&str]) -> anyhow::Result<()> {
+    pub(crate) async fn expect(&mut self, status: &str, texts: &[&str]) -> anyhow::Result<Value> {
         let message = timeout(DEADLINE, self.0.recv())
             .await
             .ok()
@@ -68,7 +68,7 @@ impl Webhook {
                 && texts.iter().all(|text| message.to_string().contains(text)),
             "expected {status} with {texts:?}, got {message}"
         );
-        Ok(())
+        Ok(message)
     }
 
     /// Once the problem list is empty, no further message can follow.

@@ -152,7 +152,11 @@ impl Host {
         self.start_server()
     }
 
-    pub(super) fn join_as_agent(
+    /// Joins the control plane with an empty data directory, and starts the agent.
+    ///
+    /// # Errors
+    /// Fails if `ctl agent join` does.
+    pub fn join_as_agent(
         &mut self,
         to: &Endpoint,
         token: &Token,
@@ -276,19 +280,29 @@ impl Host {
         self.roles.values_mut().try_for_each(Process::start_again)
     }
 
-    pub(super) fn kill_all(&mut self) {
+    /// Kills the host's roles, and never starts them again.
+    pub fn kill_all(&mut self) {
         self.roles.clear();
     }
 
     /// Removes the agent's resources and the host's disk.
     pub(super) fn remove(&self) -> anyhow::Result<()> {
         self.unmount_disk()?;
+        self.erase_agent()?;
+        self.unmount_shared_disk()
+    }
+
+    /// Deletes the data and the containers of an agent that is not running.
+    ///
+    /// # Errors
+    /// Fails if `ctl agent delete` does.
+    pub fn erase_agent(&self) -> anyhow::Result<()> {
         let data = self.data("agent");
         if fs::exists(&data)? {
             let remove = ["agent", "delete", "--with-volumes", "--data-dir", &data];
             self.ctl(&remove, "")?;
         }
-        self.unmount_shared_disk()
+        Ok(())
     }
 
     pub(super) fn log_tails(&self) -> String {
