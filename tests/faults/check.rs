@@ -22,6 +22,7 @@ pub(crate) enum Guarantee {
     TrueViews,
     KeptPlace,
     KeptGoal,
+    WorkingHints,
     CompleteLogs,
     NoCrash,
     Convergence,
@@ -45,7 +46,8 @@ impl Guarantee {
                 "Guarantee 8: all views agree, and each incident reaches a person once"
             }
             Self::KeptPlace => "Guarantee 10: a task within its reservation keeps its place",
-            Self::KeptGoal => "A rollback or a rotation reaches its goal, and every wait ends",
+            Self::KeptGoal => "An accepted command reaches its goal, and every wait ends",
+            Self::WorkingHints => "A suggested command ends its problem",
             Self::CompleteLogs => "Logs have each line once",
             Self::NoCrash => "A role does not exit by itself",
             Self::Convergence => "The cluster converges after the faults",
@@ -91,6 +93,7 @@ pub(crate) fn all(history: &History) -> Vec<Violation> {
         views::agreement,
         capacity::places,
         goals::outcomes,
+        goals::hints,
         operation::logs,
         operation::exits,
         operation::resources,

@@ -67,6 +67,24 @@ pub(crate) struct Ctl {
 }
 
 impl Ctl {
+    /// Creates a user with the role `operator`, and returns their `ctl`.
+    pub(crate) fn add_user(&self, name: &str) -> anyhow::Result<Self> {
+        let mut user = Self {
+            binary: self.binary.clone(),
+            home: self.home.join(name),
+            endpoints: Vec::new(),
+        };
+        std::fs::create_dir(&user.home)?;
+        let token = self.run(&format!("operator create {name} --role operator"))?;
+        user.run_with(
+            &format!("join --server {}", self.endpoints[0]),
+            &token,
+            CTL_TIMEOUT,
+        )?;
+        user.endpoints.clone_from(&self.endpoints);
+        Ok(user)
+    }
+
     /// Runs a command whose arguments contain no spaces, and returns its output.
     pub(crate) fn run(&self, line: &str) -> Attempt<String> {
         self.run_with(line, "", CTL_TIMEOUT)

@@ -87,7 +87,7 @@ pub(crate) struct Release {
     pub missing: Vec<String>,
 }
 
-/// An accepted rollback or rotation that another command has overlapped.
+/// An accepted rollback, rotation or scaling that another command has overlapped.
 #[derive(Debug, Clone)]
 pub(crate) struct Goal {
     pub at: Time,
@@ -95,6 +95,17 @@ pub(crate) struct Goal {
     /// The final status of its release. It is `RUNNING` if the project's releases did not end, although no problem was listed.
     pub status: String,
     pub is_reached: bool,
+}
+
+/// A command that `ctl status` suggested for a problem, and that has succeeded.
+#[derive(Debug, Clone)]
+pub(crate) struct Hint {
+    pub command: String,
+    pub reason: String,
+    pub at: Time,
+    /// The last time at which the problem was still listed.
+    pub lasted_until: Option<Time>,
+    pub has_ended: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -147,6 +158,7 @@ pub(crate) struct History {
     pub unrecoverable: Vec<(Time, String)>,
     pub releases: Vec<Release>,
     pub goals: Vec<Goal>,
+    pub hints: Vec<Hint>,
     pub failed_requests: Vec<FailedRequest>,
     pub notifications: Vec<Notification>,
     /// The reasons in `ctl status`, each with the time at which it appeared.

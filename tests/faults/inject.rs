@@ -12,7 +12,7 @@ use roadstead_tests::Process;
 use crate::history::{Fault, seconds};
 use crate::schedule::{HOSTS, Kind, Planned, SERVERS};
 use crate::testbed::{Claim, Part, Testbed, block_on, wait_until};
-use crate::{copies, maintenance};
+use crate::{copies, lost_host, maintenance};
 
 const SERVER_CRASH_POINTS: &[&str] = &[
     "raft-snapshot-stored",
@@ -106,7 +106,7 @@ fn claim(testbed: &Testbed, kind: Kind, host: usize) -> Option<Claim<'_>> {
         Kind::PowerLoss => whole(host..host + 1),
         Kind::Blackout => whole(HOSTS),
         Kind::RollBackServer => [whole(SERVERS), vec![Part::Membership]].concat(),
-        Kind::DamagedFiles | Kind::ReplaceServer | Kind::CloneServer => {
+        Kind::DamagedFiles | Kind::ReplaceServer | Kind::ReplaceHost | Kind::CloneServer => {
             [whole(host..host + 1), vec![Part::Membership]].concat()
         }
         // A restore cannot protect a volume whose newer copy is on a host that stays silent. The backup guide states that limit.
@@ -225,6 +225,11 @@ fn inject(testbed: &Testbed, fault: &Planned) -> anyhow::Result<bool> {
             return Ok(record(testbed, kind, &[host], "", || {
                 maintenance::replace_server(testbed, host, &mut claim)
             }));
+        }
+        Kind::ReplaceHost => {
+            return record(testbed, kind, &[host], "", || {
+                lost_host::replace(testbed, host, &mut claim)
+            });
         }
         Kind::CloneServer => {
             return copies::clone_server(testbed, host, random.random(), fault.duration);

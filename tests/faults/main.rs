@@ -1,6 +1,6 @@
 //! Random work and random faults on three servers, three agents and two load balancers: docs/design/0037-fault-test.md.
 //!
-//! `schedule` turns a seed into faults, and `inject`, `copies` and `maintenance` carry them out on the `testbed`. Meanwhile the clients in `work`
+//! `schedule` turns a seed into faults, and `inject`, `copies`, `lost_host` and `maintenance` carry them out on the `testbed`. Meanwhile the clients in `work`
 //! and the observers in `observe` and `usage` record a `history`. `settle` ends the run, and `check` judges the history.
 
 mod check;
@@ -8,6 +8,7 @@ mod client;
 mod copies;
 mod history;
 mod inject;
+mod lost_host;
 mod maintenance;
 mod observe;
 #[path = "../e2e/linearizability/register.rs"]

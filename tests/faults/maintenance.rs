@@ -55,6 +55,15 @@ pub(crate) fn restore_backup(
         return Ok(false);
     };
     let age = fs::metadata(backup)?.modified()?.elapsed()?.as_secs();
+    // Nobody here would remove a replaced host for a second time.
+    let since = testbed.now().saturating_sub(seconds(age + 10))..testbed.now();
+    if testbed
+        .history()
+        .faults_in(&since, Duration::ZERO)
+        .any(|fault| fault.kind == Kind::ReplaceHost)
+    {
+        return Ok(false);
+    }
     record(
         testbed,
         Kind::RestoreBackup,
@@ -214,7 +223,7 @@ fn join(testbed: &Testbed, host: usize, claim: &mut Claim<'_>) -> bool {
 }
 
 /// A server that is more than a day ahead signs certificates that are not valid yet. The manual states that limit.
-fn has_server_far_ahead(testbed: &Testbed) -> bool {
+pub(crate) fn has_server_far_ahead(testbed: &Testbed) -> bool {
     testbed.fault_directories[SERVERS].iter().any(|directory| {
         let offset_ms = fs::read_to_string(directory.join("clock"));
         offset_ms.is_ok_and(|offset| offset.parse().is_ok_and(|offset: i64| offset > 86_400_000))

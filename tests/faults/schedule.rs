@@ -36,6 +36,8 @@ pub(crate) enum Kind {
     DamagedFiles,
     CrashPoint,
     ReplaceServer,
+    /// An agent's host is lost for good, and a new one takes its place.
+    ReplaceHost,
     CloneServer,
     RollBackServer,
     RestoreBackup,
@@ -61,6 +63,7 @@ impl Kind {
             Self::DamagedFiles => "fault: damaged files",
             Self::CrashPoint => "fault: crash point",
             Self::ReplaceServer => "fault: replace a server",
+            Self::ReplaceHost => "fault: replace a host",
             Self::CloneServer => "fault: clone a server",
             Self::RollBackServer => "fault: roll a server back",
             Self::RestoreBackup => "fault: restore a backup",
@@ -76,7 +79,7 @@ impl Kind {
     }
 
     pub(crate) fn cuts_power(self) -> bool {
-        matches!(self, Self::PowerLoss | Self::Blackout)
+        matches!(self, Self::PowerLoss | Self::Blackout | Self::ReplaceHost)
     }
 
     fn restarts_a_role(self) -> bool {
@@ -143,6 +146,7 @@ const OTHER_FAULTS: &[Choice] = &[
     (Kind::ClockStep, BALANCERS, 10..60, 1),
     (Kind::FullDisk, 3..8, 5..25, 3),
     (Kind::RestoreBackup, 0..1, 1..2, 8),
+    (Kind::ReplaceHost, AGENTS, 1..2, 6),
 ];
 
 /// Returns the faults of a run, in order. A longer run with the same seed starts with the same faults.

@@ -17,6 +17,7 @@ use crate::history::{Exit, History, Operation, Span, Time, seconds};
 use crate::schedule::{AGENTS, BALANCERS, HOSTS, Kind, SERVERS};
 use crate::{Options, usage};
 
+pub(crate) const AGENT_FLAGS: &[&str] = &["--stopped-task-retention", "10m"];
 const DISK_MIB: u64 = 8192;
 const POLL: Duration = Duration::from_millis(100);
 
@@ -107,17 +108,19 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 pub(crate) struct Testbed {
     pub seed: u64,
     pub ctl: Ctl,
+    /// A second user, who is an operator but no admin.
+    pub colleague: Ctl,
     pub aws: Aws,
     /// Only for setting up.
     pub client: Client,
     pub addresses: Vec<Ipv4Addr>,
-    pub instance_ids: Vec<Option<String>>,
     pub fault_directories: Vec<PathBuf>,
     /// Ends the faults and the work.
     pub time_is_up: Flag,
     /// Ends the observers and the supervisor.
     pub is_finished: Flag,
     hosts: Vec<Mutex<roadstead_tests::Host>>,
+    instance_ids: Mutex<Vec<Option<String>>>,
     history: Mutex<History>,
     claimed: Mutex<BTreeSet<Part>>,
     started: Duration,
@@ -150,9 +153,7 @@ impl Testbed {
         block_on(async {
             hosts.start_control_plane(&Vec::from_iter(SERVERS)).await?;
             for host in AGENTS {
-                hosts
-                    .start_agent_with(host, &["--stopped-task-retention", "10m"])
-                    .await?;
+                hosts.start_agent_with(host, AGENT_FLAGS).await?;
             }
             for host in BALANCERS {
                 hosts.start_load_balancer(host).await?;
@@ -184,6 +185,7 @@ impl Testbed {
         let names = Vec::from_iter(HOSTS.map(|host| hosts[host].namespace().to_owned()));
         Ok(Self {
             seed: options.seed,
+            colleague: ctl.add_user("colleague")?,
             ctl,
             client: hosts.client()?,
             aws: Aws {
@@ -192,9 +194,11 @@ impl Testbed {
                 secret: field("SecretAccessKey")?,
             },
             addresses: HOSTS.map(|host| hosts[host].address()).collect(),
-            instance_ids: HOSTS
-                .map(|host| hosts[host].container_instance_id().ok())
-                .collect(),
+            instance_ids: Mutex::new(
+                HOSTS
+                    .map(|host| hosts[host].container_instance_id().ok())
+                    .collect(),
+            ),
             fault_directories: HOSTS.map(|host| hosts[host].fault_directory()).collect(),
             time_is_up: Flag::default(),
             is_finished: Flag::default(),
@@ -223,6 +227,14 @@ impl Testbed {
 
     pub(crate) fn host(&self, number: usize) -> MutexGuard<'_, roadstead_tests::Host> {
         lock(&self.hosts[number])
+    }
+
+    pub(crate) fn instance_id(&self, host: usize) -> Option<String> {
+        lock(&self.instance_ids)[host].clone()
+    }
+
+    pub(crate) fn set_instance_id(&self, host: usize, id: String) {
+        lock(&self.instance_ids)[host] = Some(id);
     }
 
     /// Signals the roles of a host, and returns whether all of them run.

@@ -42,7 +42,7 @@ fn recovery(history: &History, fault: &Fault, balancer: usize) -> Option<Duratio
         Kind::ClockStep => return None,
         // Services return to the backup's tasks, which may be gone.
         Kind::RestoreBackup | Kind::Blackout => seconds(60),
-        Kind::PowerLoss | Kind::FullDisk if is_on_agent => seconds(30),
+        Kind::PowerLoss | Kind::ReplaceHost | Kind::FullDisk if is_on_agent => seconds(30),
         Kind::Isolate | Kind::OneWayPartition | Kind::PacketLoss if is_on_agent => seconds(20),
         _ if fault.hosts.contains(&balancer) => seconds(10),
         _ => return None,

@@ -144,7 +144,8 @@ fn has_chosen_between_branches(history: &History, previous: &Writer, writer: &Wr
 fn is_chosen(history: &History, previous: &Writer, writer: &Writer) -> bool {
     let between = previous.opened_at..writer.opened_at;
     let mut operations = history.operations.iter().filter(|operation| {
-        [RESTORE, FAILOVER].contains(&operation.kind) && operation.subject == writer.ledger
+        [RESTORE, FAILOVER].contains(&operation.kind)
+            && writer.ledger.starts_with(&operation.subject)
     });
     let is_requested = operations.any(|operation| match operation.outcome {
         Outcome::Succeeded => overlap(&operation.span, &between),

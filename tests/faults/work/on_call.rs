@@ -7,31 +7,33 @@ use serde_json::{Value, json};
 use super::volumes::DATABASES;
 use super::{aws, web};
 use crate::client::{Attempt, items, text};
-use crate::history::{HostView, LogRead, seconds};
+use crate::history::{Hint, HostView, LogRead, Time, seconds};
 use crate::schedule::AGENTS;
 use crate::testbed::Testbed;
 
 pub(crate) fn watch(testbed: &Testbed) -> anyhow::Result<()> {
     let mut previous = BTreeSet::new();
     for round in (0..).take_while(|_| testbed.is_finished.pace(seconds(4))) {
+        let asked_at = testbed.now();
         let status = testbed.ctl.json("status").unwrap_or_default();
+        let problems = items(&status["problems"]);
         let reasons = BTreeSet::from_iter(
-            items(&status["problems"])
+            problems
                 .iter()
                 .map(|problem| text(&problem["reason"]).to_owned()),
         );
+        if status["problems"].is_array() {
+            note_outcomes(testbed, asked_at, &reasons);
+        }
+
         // A next step can change while the hosts are still reporting.
-        let steps = BTreeSet::from_iter(
-            reasons
-                .intersection(&previous)
-                .filter_map(|reason| next_step(reason, testbed.time_is_up.is_set())),
-        );
-        for step in steps {
-            testbed
-                .attempt("on call: take the next step", step, || {
-                    testbed.ctl.run(step)
-                })
-                .ok();
+        for problem in problems
+            .iter()
+            .filter(|problem| previous.contains(text(&problem["reason"])))
+        {
+            if needs_no_judgement(text(&problem["command"]), testbed.time_is_up.is_set()) {
+                run_command(testbed, problem).ok();
+            }
         }
         for reason in reasons.difference(&previous) {
             note_problem(testbed, reason);
@@ -61,23 +63,54 @@ fn note_problem(testbed: &Testbed, reason: &str) {
     history.problems.push((now, reason.to_owned()));
 }
 
-/// Returns the first command in a problem that needs no judgement, without `ctl`.
+/// Only the thread that has destroyed a host knows that it is lost for good.
 ///
 /// During the faults, a snapshot could keep this thread from watching for too long.
-fn next_step(reason: &str, has_time: bool) -> Option<&str> {
-    let mut commands = reason
-        .split('`')
-        .skip(1)
-        .step_by(2)
-        .filter_map(|command| command.strip_prefix("ctl "));
-    commands.find(|command| {
-        let is_complete = !command.contains(|letter: char| letter.is_ascii_uppercase());
-        is_complete
-            && (command.starts_with("volume use ")
-                || *command == "backup key"
-                || command.ends_with(" --acknowledge")
-                || has_time && command.starts_with("volume snapshot "))
-    })
+fn needs_no_judgement(command: &str, has_time: bool) -> bool {
+    match Vec::from_iter(command.split(' '))[..] {
+        ["ctl", "server" | "volume", "delete", ..] | ["ctl", "instance", "deregister", ..] => false,
+        ["ctl", "volume", "failover", ..] => command.contains(" --acknowledge"),
+        ["ctl", "volume", "snapshot", ..] => has_time,
+        _ => !command.is_empty(),
+    }
+}
+
+/// Runs the command that `ctl status` suggests for a problem, and confirms it if it asks.
+pub(crate) fn run_command(testbed: &Testbed, problem: &Value) -> Attempt<()> {
+    let line = text(&problem["command"]).trim_start_matches("ctl ");
+    let flags = match Vec::from_iter(line.split(' '))[..] {
+        ["rollback", ..] => " --yes --no-wait",
+        ["service", "rollback", ..] => " --no-wait",
+        ["volume", "failover", _, "--cluster", _] => " --yes",
+        _ => "",
+    };
+    testbed.attempt("on call: take the next step", line, || {
+        testbed.ctl.run(&format!("{line}{flags}"))
+    })?;
+
+    let hint = Hint {
+        command: line.to_owned(),
+        reason: text(&problem["reason"]).to_owned(),
+        at: testbed.now(),
+        lasted_until: None,
+        has_ended: false,
+    };
+    testbed.history().hints.push(hint);
+    Ok(())
+}
+
+fn note_outcomes(testbed: &Testbed, asked_at: Time, reasons: &BTreeSet<String>) {
+    let hints = &mut testbed.history().hints;
+    for hint in hints
+        .iter_mut()
+        .filter(|hint| !hint.has_ended && hint.at < asked_at)
+    {
+        if reasons.contains(&hint.reason) {
+            hint.lasted_until = Some(asked_at);
+        } else {
+            hint.has_ended = true;
+        }
+    }
 }
 
 /// Returns a view of each agent host whose connection did not change while its tasks were read.
@@ -97,9 +130,9 @@ fn views(testbed: &Testbed) -> Attempt<Vec<HostView>> {
     let after = aws(testbed, "ecs", "DescribeContainerInstances", &input)?;
     let view = |host: usize| {
         let is_here = |item: &&Value| {
-            testbed.instance_ids[host]
-                .as_ref()
-                .is_some_and(|id| text(&item["containerInstanceArn"]).ends_with(id))
+            testbed
+                .instance_id(host)
+                .is_some_and(|id| text(&item["containerInstanceArn"]).ends_with(&id))
         };
         let [before, after] = [&before, &after]
             .map(|described| items(&described["containerInstances"]).iter().find(is_here));

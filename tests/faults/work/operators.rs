@@ -1,4 +1,4 @@
-//! Operators who do not wait. One rolls back or rotates a secret, and another repeats the command or deploys a broken file meanwhile.
+//! Operators who do not wait. One rolls back, rotates a secret or scales, while a colleague repeats the command or deploys a broken file.
 
 use std::fs;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use rand::rngs::StdRng;
 use serde_json::{Value, json};
 
 use super::{aws, random_for};
-use crate::client::{Attempt, Failure, items, text};
+use crate::client::{Attempt, Ctl, Failure, items, text};
 use crate::history::{Goal, seconds};
 use crate::testbed::{Testbed, retry};
 
@@ -17,7 +17,7 @@ const ROLLBACK: &str = "rollback --project desk --yes";
 /// A command's releases must end within this time, unless `ctl status` lists a problem.
 const SETTLE_TIMEOUT: Duration = Duration::from_mins(3);
 
-fn write(testbed: &Testbed, version: &str) -> Attempt<()> {
+fn write(user: &Ctl, version: &str) -> Attempt<()> {
     let mut service = json!({
         "image": "sample:v1", "mem_limit": "32m", "environment": {"VERSION": version, "KEY": "${KEY}"},
         "deploy": {"update_config": {"monitor": "3s"}},
@@ -27,11 +27,11 @@ fn write(testbed: &Testbed, version: &str) -> Attempt<()> {
     }
     let file =
         json!({"name": "desk", "x-roadstead": {"generate": ["KEY"]}, "services": {"app": service}});
-    fs::write(testbed.ctl.home.join("desk.yaml"), file.to_string()).map_err(Failure::unknown)
+    fs::write(user.home.join("desk.yaml"), file.to_string()).map_err(Failure::unknown)
 }
 
 pub(crate) fn deploy(testbed: &Testbed, version: &str) -> Attempt<()> {
-    write(testbed, version)?;
+    write(&testbed.ctl, version)?;
     testbed.ctl.run_with(UP, "", SETTLE_TIMEOUT).map(drop)
 }
 
@@ -39,14 +39,14 @@ pub(crate) fn change(testbed: &Testbed) -> anyhow::Result<()> {
     let mut random = random_for(testbed, "operators");
     for round in (0..).take_while(|_| testbed.time_is_up.pace(seconds(5))) {
         let began = testbed.now();
-        let goal = if random.random_bool(0.7) {
-            testbed.attempt("operators: roll back", "", || {
+        let goal = match random.random_range(0..10) {
+            0..5 => testbed.attempt("operators: roll back", "", || {
                 roll_back(testbed, round, &mut random)
-            })
-        } else {
-            testbed.attempt("operators: rotate a secret", "", || {
+            }),
+            5..8 => testbed.attempt("operators: rotate a secret", "", || {
                 rotate(testbed, round, &mut random)
-            })
+            }),
+            _ => testbed.attempt("operators: scale", "", || scale(testbed, round)),
         };
         if !testbed.was_restored(&(began..testbed.now())) {
             testbed.history().goals.extend(goal);
@@ -81,7 +81,38 @@ fn rotate(testbed: &Testbed, round: u32, random: &mut StdRng) -> Attempt<Goal> {
     })
 }
 
-/// Runs the second command while the first one's release runs, and sometimes interrupts it. Its file is broken.
+/// Scales the service during a colleague's broken release, whose rollback must keep the new count.
+fn scale(testbed: &Testbed, round: u32) -> Attempt<Goal> {
+    deploy(testbed, &format!("good-{round}"))?;
+    let count = || -> Attempt<Value> {
+        let described = aws(
+            testbed,
+            "ecs",
+            "DescribeServices",
+            &json!({"services": ["desk-app"]}),
+        )?;
+        Ok(described["services"][0]["desiredCount"].clone())
+    };
+    let wanted = if count()? == 1 { 2 } else { 1 };
+
+    write(&testbed.colleague, "broken")?;
+    let (first, second) = (
+        format!("{UP} --no-wait"),
+        format!("service update desk-app --desired-count {wanted} --no-wait"),
+    );
+    testbed.colleague.run(&first)?;
+    testbed.ctl.run(&second)?;
+    retry(SETTLE_TIMEOUT, || ended_releases(testbed))?;
+
+    Ok(Goal {
+        at: testbed.now(),
+        commands: format!("`ctl {second}` during `ctl {first}`"),
+        status: "SUCCEEDED".to_owned(),
+        is_reached: retry(seconds(30), count)? == wanted,
+    })
+}
+
+/// Runs the colleague's command while the first one's release runs, and sometimes interrupts it. Its file is broken.
 fn overlap(
     testbed: &Testbed,
     [first, second]: [&str; 2],
@@ -96,14 +127,18 @@ fn overlap(
     let number = numbers.into_iter().max().unwrap_or(0) + 1;
     testbed.ctl.run(first)?;
 
-    write(testbed, "broken")?;
+    write(&testbed.colleague, "broken")?;
     let timeout = if random.random_bool(0.3) {
         Duration::from_millis(random.random_range(200..6000))
     } else {
         SETTLE_TIMEOUT
     };
     // Its own outcome does not matter.
-    testbed.ctl.run_with(second, "", timeout).ok();
+    testbed
+        .attempt("colleague: overlap a command", second, || {
+            testbed.colleague.run_with(second, "", timeout)
+        })
+        .ok();
 
     let mut goal = Goal {
         at: testbed.now(),

@@ -63,7 +63,15 @@ pub(crate) fn create(testbed: &Testbed, witness: &Path) -> anyhow::Result<()> {
 
 pub(crate) fn change(testbed: &Testbed, name: &str) -> anyhow::Result<()> {
     let mut random = random_for(testbed, name);
-    let run = |kind, line: String| {
+    let mut impatience = random_for(testbed, &format!("{name} interruptions"));
+    let mut run = |kind, line: String| {
+        // Sometimes the user interrupts the command, and repeats it while its job may still run.
+        if impatience.random_bool(0.25) {
+            let timeout = Duration::from_millis(impatience.random_range(200..3000));
+            testbed
+                .attempt(kind, name, || testbed.ctl.run_with(&line, "", timeout))
+                .ok();
+        }
         testbed
             .attempt(kind, name, || testbed.ctl.run(&line))
             .map(drop)
@@ -111,9 +119,9 @@ fn is_without_power(testbed: &Testbed, name: &str) -> bool {
         .filter(|fault| fault.kind.cuts_power() && fault.span.contains(&now));
     faults.any(|fault| {
         fault.hosts.iter().any(|host| {
-            testbed.instance_ids[*host]
-                .as_ref()
-                .is_some_and(|id| arn.ends_with(id))
+            testbed
+                .instance_id(*host)
+                .is_some_and(|id| arn.ends_with(&id))
         })
     })
 }
