@@ -85,7 +85,12 @@ pub(crate) fn run_command(testbed: &Testbed, problem: &Value) -> Attempt<()> {
         _ => "",
     };
     testbed.attempt("on call: take the next step", line, || {
-        testbed.ctl.run(&format!("{line}{flags}"))
+        match testbed.ctl.run(&format!("{line}{flags}")) {
+            Err(failure) if failure.message.contains("To accept that, use --force") => {
+                testbed.ctl.run(&format!("{line}{flags} --force"))
+            }
+            result => result,
+        }
     })?;
 
     let hint = Hint {
