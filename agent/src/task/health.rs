@@ -3,8 +3,9 @@
 //! As in ECS, a probe runs every `interval`. `retries` consecutive failures make a container UNHEALTHY, and one success
 //! makes it HEALTHY. Failures during the start period do not count, and a success ends that period.
 //!
-//! ECS waits a whole interval before the first probe. To detect readiness sooner, the agent probes frequently during
-//! the first interval until a probe succeeds. Failures of these early probes do not count.
+//! ECS waits a whole interval before the first probe. The agent's regular probes begin after a second, and their failures
+//! do not count during the first interval. Until a probe succeeds, extra ones run about once a second. Only their
+//! successes count.
 
 mod image;
 pub(crate) mod ports;
@@ -19,6 +20,8 @@ use roadstead_client::proto::ecs::HealthCheck;
 use serde::{Deserialize, Serialize};
 
 const FIRST_PROBE: Duration = Duration::from_secs(1);
+/// Until the first success, the pause between probes grows to this fraction of the container's age.
+const AGE_PER_PAUSE: u32 = 100;
 /// A check's output may contain a timestamp, and the control plane persists every change.
 const OUTPUT_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -91,6 +94,8 @@ impl Check {
 struct Clock {
     started: Instant,
     due: Instant,
+    /// A probe before this time is an extra one.
+    regular_due: Instant,
     /// The delay after the next failure during the first interval.
     early: Duration,
     /// When a different output may replace the recorded one.
@@ -125,6 +130,7 @@ impl Health {
                 started: now,
                 due: now + FIRST_PROBE,
                 output_due: now,
+                regular_due: now + FIRST_PROBE,
                 early: FIRST_PROBE,
             }),
         }
@@ -136,6 +142,7 @@ impl Health {
             started: now.checked_sub(ago).unwrap_or(now),
             due: now,
             output_due: now,
+            regular_due: now,
             early: FIRST_PROBE,
         });
     }
@@ -196,23 +203,35 @@ impl Health {
         let Some(clock) = self.clock.as_mut() else {
             return;
         };
-        let age = now.duration_since(clock.started);
-        clock.due = now + check.interval;
         if passed {
+            clock.due = now + check.interval;
             self.status = Status::Healthy;
             self.failures = 0;
             self.settled = true;
             return;
         }
-        if early {
-            clock.early = (clock.early * 2).min(check.interval);
-            clock.due = now + clock.early;
-        }
+
+        let (age, took) = (
+            now.duration_since(clock.started),
+            now.duration_since(clock.due),
+        );
         let is_starting = !self.settled && age < check.start_period;
-        if let Some(interval) = check.start_interval.filter(|_| is_starting) {
-            clock.due = clock.due.min(now + interval);
+        let is_regular = self.settled || now >= clock.regular_due;
+        if is_regular {
+            clock.early = (clock.early * 2).min(check.interval);
+            let pause = if early { clock.early } else { check.interval };
+            let limit = check.start_interval.filter(|_| is_starting);
+            clock.regular_due = now + pause.min(limit.unwrap_or(pause));
         }
-        if early || is_starting {
+        clock.due = clock.regular_due;
+        if !self.settled {
+            // A slow check must leave the application time to start.
+            clock.due = clock
+                .due
+                .min(now + FIRST_PROBE.max(age / AGE_PER_PAUSE).max(took));
+        }
+
+        if !is_regular || early || is_starting {
             return;
         }
         self.failures = self.failures.saturating_add(1);

@@ -21,19 +21,31 @@ fn the_first_probe_does_not_wait_for_an_interval() {
     assert_eq!(Health::new(now).due(), Some(now + FIRST_PROBE));
 }
 
-#[test]
-fn failures_in_the_first_interval_do_not_count_and_space_out() {
+/// Fails each probe when it is due, and returns the seconds at which they ran until the container is unhealthy.
+fn probes_until_unhealthy(check: &Check, duration: Duration) -> Vec<u64> {
     let start = Instant::now();
-    let mut health = Health::new(start);
-    let mut pauses = Vec::new();
-    for _ in 0..3 {
-        let now = health.due().unwrap();
-        health.observe(&check(0), &failed("no"), now);
-        pauses.push(health.due().unwrap() - now);
+    let (mut health, mut seconds) = (Health::new(start), Vec::new());
+    while health.status != Status::Unhealthy {
+        let due = health.due().unwrap();
+        seconds.push((due - start).as_secs());
+        health.observe(check, &failed("no"), due + duration);
     }
-    assert_eq!(pauses, [2, 4, 8].map(Duration::from_secs));
-    assert_eq!((health.status, health.failures), (Status::Unknown, 0));
-    assert_eq!(health.failure(), None);
+    seconds
+}
+
+#[test]
+fn a_starting_container_is_probed_every_second_but_fails_no_sooner() {
+    for (start_period, unhealthy_at) in [(0, 35), (60, 85)] {
+        let seconds = probes_until_unhealthy(&check(start_period), Duration::ZERO);
+        assert_eq!(seconds, Vec::from_iter(1..=unhealthy_at));
+    }
+}
+
+#[test]
+fn slow_checks_and_long_starts_get_fewer_probes() {
+    let slow = probes_until_unhealthy(&check(0), Duration::from_secs(4));
+    assert_eq!(slow[..3], [1, 7, 15]);
+    assert!(probes_until_unhealthy(&check(3600), Duration::ZERO).len() < 700);
 }
 
 #[test]
@@ -44,7 +56,6 @@ fn retries_failures_in_a_row_make_it_unhealthy_and_one_success_heals() {
     for expected in [Status::Unknown, Status::Unknown, Status::Unhealthy] {
         health.observe(&check(0), &failed("no"), now);
         assert_eq!(health.status, expected);
-        assert_eq!(health.due(), Some(now + Duration::from_secs(10)));
         now += Duration::from_secs(10);
     }
     health.observe(&check(0), &ProbeResult::Passed, now);
