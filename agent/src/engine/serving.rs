@@ -13,7 +13,7 @@ use super::effect::{Effect, Outcome};
 use super::reason;
 use crate::network::sockets::Sockets;
 use crate::runtime::{Runtime, RuntimeError};
-use crate::task::drain::{Connections, Drain};
+use crate::task::drain::{Connections, Drain, ignore_blocking_reads};
 use crate::task::health::ProbeResult;
 use crate::task::readiness::Ports;
 use crate::task::{ContainerId, Now, PendingDrain, Phase, Protocol, Task};
@@ -94,6 +94,7 @@ async fn wait_for_requests(
             let is_load_balancer = matches!(peer.ip(), IpAddr::V4(peer) if order.load_balancers.contains(&peer.into()));
             !(is_load_balancer && order.http_ports.contains(&local.port().into()))
         });
+        ignore_blocking_reads(&mut connections);
 
         let drain = drain.get_or_insert_with(|| Drain::new(connections.clone()));
         let elapsed = began.elapsed();

@@ -12,6 +12,9 @@ const MAX_REQUEST_AGE: Duration = Duration::from_mins(10);
 const MAX_STREAM_AGE: Duration = Duration::from_secs(90);
 /// How long to look for a moment at which no pooled connection has a request.
 const QUIET_MOMENT_WAIT: Duration = Duration::from_secs(2);
+/// The default ports of Redis, AMQP, MQTT, NATS, STOMP, beanstalkd and Gearman. These servers answer at once, unless their client waits for a
+/// message. The counters alone cannot tell that wait from a slow query.
+const QUEUE_PORTS: [u16; 10] = [6379, 6380, 5671, 5672, 1883, 8883, 4222, 61613, 11300, 4730];
 
 /// An incoming TCP connection at one moment.
 #[derive(Debug, Clone, Copy, Default)]
@@ -27,6 +30,14 @@ pub(crate) struct Connection {
 
 /// By local and remote address.
 pub(crate) type Connections = BTreeMap<(SocketAddr, SocketAddr), Connection>;
+
+/// Removes the connections on which a worker only waits for a message. No drain would complete them.
+pub(crate) fn ignore_blocking_reads(connections: &mut Connections) {
+    connections.retain(|(local, _), connection| {
+        let is_quiet = connection.since_received.min(connection.since_sent) >= RESPONSE_PAUSE;
+        !(QUEUE_PORTS.contains(&local.port()) && is_quiet && !connection.has_unsent_data)
+    });
+}
 
 impl Connection {
     fn has_request(&self) -> bool {
@@ -142,6 +153,29 @@ mod tests {
         assert_eq!(drain("><>|<><><><><"), (3, 1));
         // `x` is a response that is followed by the next request at once.
         assert_eq!(drain(">x|xxxxxxxxxx"), (3, 1));
+    }
+
+    #[test]
+    fn only_a_queue_servers_unanswered_request_is_a_blocking_read() {
+        let is_awaited = |(port, seconds)| {
+            let (address, age) = (
+                SocketAddr::from(([10, 0, 0, 1], port)),
+                Duration::from_secs(seconds),
+            );
+            let request = Connection {
+                since_received: age,
+                since_sent: age,
+                awaits_response: true,
+                ..Connection::default()
+            };
+            let mut connections = Connections::from([((address, address), request)]);
+            ignore_blocking_reads(&mut connections);
+            !Drain::new(connections.clone()).observe(&connections, Duration::ZERO)
+        };
+        assert_eq!(
+            [(6379, 5), (6379, 0), (5432, 5)].map(is_awaited),
+            [false, true, true]
+        );
     }
 
     #[test]
