@@ -3,17 +3,17 @@
 //! `oci_client::Client` (0.18) cannot do this job: it panics on a host without CA certificates, and it reports every failure of a
 //! token service as "not authorized".
 
+mod download;
 mod error;
 mod push;
 #[cfg(test)]
 mod tests;
 mod token;
 
+use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
-use std::{fmt, io};
 
-use bytes::Bytes;
-use futures_util::stream::{BoxStream, StreamExt as _, TryStreamExt as _};
 use oci_client::Reference;
 use oci_client::manifest::{
     IMAGE_MANIFEST_LIST_MEDIA_TYPE, IMAGE_MANIFEST_MEDIA_TYPE, OCI_IMAGE_INDEX_MEDIA_TYPE,
@@ -51,6 +51,7 @@ pub enum Transport {
 }
 
 /// A session with one repository of a registry.
+#[derive(Clone)]
 pub struct RemoteRepository {
     client: Client,
     /// `SCHEME://HOST/v2/`
@@ -58,7 +59,7 @@ pub struct RemoteRepository {
     name: String,
     credentials: RegistryAuth,
     /// The answer to the registry's latest challenge.
-    authorization: Mutex<RegistryAuth>,
+    authorization: Arc<Mutex<RegistryAuth>>,
     /// Replaces the client's overall timeout for blobs.
     blob_timeout: Option<Duration>,
 }
@@ -107,7 +108,7 @@ impl RemoteRepository {
             base,
             name: image.repository().to_owned(),
             credentials,
-            authorization: Mutex::new(RegistryAuth::Anonymous),
+            authorization: Arc::new(Mutex::new(RegistryAuth::Anonymous)),
             blob_timeout: None,
         };
         repository.answer_challenge(response.headers()).await?;
@@ -128,7 +129,7 @@ impl RemoteRepository {
             client,
             base: format!("{origin}/v2/"),
             name: name.to_owned(),
-            authorization: Mutex::new(credentials.clone()),
+            authorization: Arc::new(Mutex::new(credentials.clone())),
             credentials,
             blob_timeout: Some(Duration::from_hours(1)),
         }
@@ -160,26 +161,21 @@ impl RemoteRepository {
         })
     }
 
-    /// Opens a blob. The caller must verify its size and digest.
-    pub async fn blob(
-        &self,
-        digest: &str,
-    ) -> Result<BoxStream<'static, io::Result<Bytes>>, RepositoryError> {
-        let response = self.send(Method::GET, "blobs", digest).await?;
-        let chunks = error::check(REGISTRY, response).await?.bytes_stream();
-        Ok(chunks
-            .map_err(|error| io::Error::other(RepositoryError::from(error)))
-            .boxed())
-    }
-
-    /// Logs in again after a 401, because a token can expire during a long pull.
     async fn send(
         &self,
         method: Method,
         kind: &str,
         reference: &str,
     ) -> Result<Response, RepositoryError> {
-        let request = || self.request(method.clone(), kind, reference);
+        self.send_with(|| self.request(method.clone(), kind, reference))
+            .await
+    }
+
+    /// Logs in again after a 401, because a token can expire during a long pull.
+    async fn send_with(
+        &self,
+        request: impl Fn() -> RequestBuilder,
+    ) -> Result<Response, RepositoryError> {
         let first = request().build()?;
         let origin = first.url().origin();
         let response = self.client.execute(first).await?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use containerd_client::services::v1::content_client::ContentClient;
 use containerd_client::services::v1::{
-    InfoRequest, ReadContentRequest, WriteAction, WriteContentRequest,
+    AbortRequest, InfoRequest, ReadContentRequest, WriteAction, WriteContentRequest,
 };
 use futures_util::{Stream, StreamExt, TryStreamExt as _, stream};
 use oci_spec::image::Descriptor;
@@ -97,6 +97,11 @@ impl Client {
             feed(send, &reference, blob, labels, chunks),
             drain(content.write(Self::leased(request, lease)))
         );
+        if fed.is_err() {
+            // The lease may outlast this attempt. If this fails, the data goes when the lease ends.
+            let abort = self.request(AbortRequest { r#ref: reference });
+            drop(ContentClient::new(self.channel()).abort(abort).await);
+        }
         match committed {
             Ok(()) => fed,
             Err(error) if error.is(Code::AlreadyExists) => Ok(()),

@@ -61,7 +61,7 @@ pub(super) fn add_groups(
 
 fn look_up(user: &str, passwd: &str, group: &str) -> Result<User, UserError> {
     let (user, wanted_group) = match user.split_once(':') {
-        Some((user, group)) => (user, Some(group)),
+        Some((user, group)) => (user, Some(group).filter(|group| !group.is_empty())),
         None => (user, None),
     };
     let entry = passwd.lines().find_map(|line| {
@@ -164,6 +164,7 @@ mod tests {
     #[test]
     fn a_number_without_an_entry_is_taken_as_it_is() {
         assert_eq!(ids("1000"), (1000, 0, vec![]));
+        assert_eq!(ids("1000:"), (1000, 0, vec![]));
     }
 
     #[test]

@@ -66,9 +66,13 @@ pub(super) async fn check(sender: &str, response: Response) -> Result<Response, 
     let detail = ["/errors/0/message", "/errors/0/code", "/details"]
         .into_iter()
         .find_map(|pointer| body.as_ref()?.pointer(pointer)?.as_str());
-    let message = match detail {
+    let mut message = match detail {
         Some(detail) => format!("{sender} returned {status}: {detail:.300}"),
         None => format!("{sender} returned {status}"),
     };
+    // Most registries hide whether a repository exists.
+    if sender == super::REGISTRY && status == StatusCode::UNAUTHORIZED {
+        message += "; check the image's name and the credentials";
+    }
     Err(RepositoryError::Status { status, message })
 }

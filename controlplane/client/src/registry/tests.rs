@@ -1,5 +1,6 @@
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
+use futures_util::TryStreamExt as _;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpListener;
 
@@ -27,6 +28,14 @@ async fn serve(respond: impl Fn(&str) -> (u16, String) + Send + 'static) -> Stri
                 401 => format!(
                     "www-authenticate: Bearer realm=\"http://{address}/token\",service=\"r\"\r\n"
                 ),
+                // These carry up to four bytes of a blob of ten.
+                203 | 206 => {
+                    let offset = body.get(..1).unwrap_or("8").parse::<u8>().unwrap();
+                    format!(
+                        "content-range: bytes {offset}-9/10\r\ncontent-length: {}\r\n",
+                        10 - offset
+                    )
+                }
                 _ => String::new(),
             };
             let response =
@@ -144,5 +153,28 @@ async fn the_target_of_a_redirect_gets_no_credentials() {
     });
     let repository = connect(address.await, "user").await.unwrap();
     let error = repository.manifest("1").await.unwrap_err();
-    assert_eq!(error.to_string(), "the registry returned 401 Unauthorized");
+    let expected =
+        "the registry returned 401 Unauthorized; check the image's name and the credentials";
+    assert_eq!(error.to_string(), expected);
+}
+
+#[tokio::test]
+async fn a_broken_download_continues_only_at_its_offset_and_while_it_advances() {
+    async fn download(respond: fn(usize) -> (u16, &'static str)) -> Option<Vec<u8>> {
+        let address = serve(move |request| {
+            let range = request.split_once("range: bytes=");
+            let (status, body) = respond(range.map_or(0, |(_, rest)| rest[..1].parse().unwrap()));
+            (status, body.to_owned())
+        });
+        let repository = connect(address.await, "user").await.unwrap();
+        let chunks = repository.blob("sha256:0").await.unwrap();
+        chunks.map_ok(Vec::from).try_concat().await.ok()
+    }
+
+    let whole = download(|offset| (206, &"0123456789"[offset..10.min(offset + 4)]));
+    assert_eq!(whole.await.unwrap(), b"0123456789");
+    assert_eq!(download(|_| (203, "0123")).await, None);
+    assert_eq!(download(|_| (206, "0123")).await, None);
+    let stalls = download(|offset| (206, ["0123", "4567", ""][offset / 4]));
+    assert_eq!(stalls.await, None);
 }

@@ -7,7 +7,8 @@ use roadstead_client::{Backoff, with_causes};
 use tokio::time::Instant;
 use tracing::warn;
 
-use super::{ImageError, ImageName};
+use super::super::client::Lease;
+use super::{ImageError, ImageName, Images};
 use crate::runtime::cluster_registry;
 
 /// The attempt limit (ecs-agent: `maximumPullRetries`) and the backoff between attempts.
@@ -57,6 +58,21 @@ fn another(error: &ImageError, attempts: u32, elapsed: Duration, copy: bool) -> 
         RETRY_WINDOW
     };
     attempts < MAX_PULL_ATTEMPTS && elapsed < max_wait && is_retryable(error)
+}
+
+impl Images {
+    /// Ends a pull's lease. After a broken transfer, it keeps the finished layers for the next attempts.
+    pub(super) async fn end_pull(&self, lease: Lease, error: Option<&ImageError>) {
+        let is_outage = |error: &ImageError| is_retryable(error) && error.of_containerd().is_none();
+        if !error.is_some_and(is_outage) {
+            return self.client.end_lease(lease).await;
+        }
+        let client = self.client.clone();
+        roadstead_client::spawn(async move {
+            tokio::time::sleep(RETRY_WINDOW).await;
+            client.end_lease(lease).await;
+        });
+    }
 }
 
 fn is_retryable(error: &ImageError) -> bool {

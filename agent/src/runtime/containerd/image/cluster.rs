@@ -47,7 +47,7 @@ impl Images {
                 .map(|layer| self.fetch_layer(cluster, layer, &lease).boxed()),
         );
         let stored = self.store(name, documents, false, &lease, downloads).await;
-        self.client.end_lease(lease).await;
+        self.end_pull(lease, stored.as_ref().err()).await;
         stored.map(Some)
     }
 

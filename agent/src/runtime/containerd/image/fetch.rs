@@ -27,6 +27,9 @@ use crate::runtime::secrets::Login;
 /// Labels images imported from an archive, which are never pulled.
 pub(super) const IMPORTED: &str = "roadstead/imported";
 
+/// Some tools wrap an index in another one.
+const MAX_NESTED_INDEXES: usize = 4;
+
 /// An image in containerd's store.
 pub(super) struct Local {
     /// The digest of the manifest for this platform.
@@ -115,25 +118,22 @@ impl Images {
             .expect("a name has a digest or a tag");
         let (mut bytes, mut digest) = self.fetch_manifest(registry, reference).await?;
         let mut index_bytes = None;
-        let manifest = match Document::parse(&digest, &bytes)? {
-            Document::Manifest(manifest) => manifest,
-            Document::Index(index) => {
-                let chosen = for_this_machine(&index)?;
-                index_bytes = Some(bytes);
-                (bytes, digest) = self
-                    .fetch_manifest(registry, chosen.digest().as_ref())
-                    .await?;
-                match Document::parse(&digest, &bytes)? {
-                    Document::Manifest(manifest) => manifest,
-                    Document::Index(_) => return Err(ImageError::Platform(digest)),
+        for _ in 0..=MAX_NESTED_INDEXES {
+            let index = match Document::parse(&digest, &bytes)? {
+                Document::Manifest(manifest) => {
+                    return Ok(ResolvedManifest {
+                        manifest,
+                        bytes,
+                        index_bytes,
+                    });
                 }
-            }
-        };
-        Ok(ResolvedManifest {
-            manifest,
-            bytes,
-            index_bytes,
-        })
+                Document::Index(index) => index,
+            };
+            let chosen = for_this_machine(&index)?.digest();
+            index_bytes.get_or_insert(bytes);
+            (bytes, digest) = self.fetch_manifest(registry, chosen.as_ref()).await?;
+        }
+        Err(ImageError::Platform(digest))
     }
 
     /// Resolves an image in its registry and fetches the missing blobs.
@@ -157,7 +157,7 @@ impl Images {
         {
             warn!(image = %name, error = with_causes(&error), "cannot store the image index");
         }
-        self.client.end_lease(lease).await;
+        self.end_pull(lease, fetched.as_ref().err()).await;
         fetched
     }
 

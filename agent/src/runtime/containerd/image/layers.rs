@@ -33,7 +33,9 @@ impl Images {
         for ((layer, diff_id), name) in manifest.layers().iter().zip(diff_ids).zip(&names) {
             let download = downloads.next();
             let download = async move {
-                let is_stored = self.client.has_blob(layer.digest().as_ref()).await?;
+                // The same layer may have arrived with another compression.
+                let is_stored = self.client.has_snapshot(name).await?
+                    || self.client.has_blob(layer.digest().as_ref()).await?;
                 match download {
                     Some(download) if !is_stored => download.await,
                     Some(_) | None => Ok(()),
