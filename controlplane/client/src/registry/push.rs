@@ -27,6 +27,16 @@ impl RemoteRepository {
         error::check(REGISTRY, response).await.map(|_| true)
     }
 
+    /// Adds a blob of another repository without sending it. Returns false if the registry does not allow that.
+    pub async fn mount_blob(&self, digest: &str, from: &str) -> Result<bool, RepositoryError> {
+        let request = self.request(
+            Method::POST,
+            UPLOADS,
+            &format!("?mount={digest}&from={from}"),
+        );
+        Ok(send(request.header(CONTENT_LENGTH, 0)).await?.status() == StatusCode::CREATED)
+    }
+
     /// Uploads a blob one chunk at a time.
     pub async fn put_blob(&self, digest: &str, mut source: impl Read) -> io::Result<()> {
         let upload = async |method, path: &str, body: Vec<u8>| {

@@ -8,6 +8,7 @@ mod builder;
 mod context;
 mod export;
 mod ignore;
+mod known_layers;
 mod push;
 mod quiet;
 
@@ -118,7 +119,9 @@ pub(super) async fn push(
         }
         if digest.is_none() && !is_dry_run {
             let target = push::Target {
+                connection,
                 login: &login,
+                sources: &layer_sources(&project.record, repository),
                 repository,
                 tag: &tag,
             };
@@ -147,6 +150,17 @@ pub(super) async fn push(
         }
     }
     Ok(())
+}
+
+/// A preview or an environment, such as `shop-staging/web`, has most layers of `shop/web`.
+fn layer_sources(record: &Record, repository: &str) -> Vec<String> {
+    let service = repository.rsplit('/').next().unwrap_or(repository);
+    let parents = [&record.project.environment_of, &record.project.preview_of];
+    let inherited = parents
+        .into_iter()
+        .flatten()
+        .map(|parent| format!("{parent}/{service}"));
+    inherited.chain([repository.to_owned()]).collect()
 }
 
 async fn repositories(connection: &Connection) -> Result<BTreeSet<String>, Error> {

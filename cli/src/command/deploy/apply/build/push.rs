@@ -6,16 +6,20 @@ use std::process::Stdio;
 use anyhow::{Context as _, Result};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::proto::console::RegistryLogin;
 
 use super::builder::{Builder, private_directory};
-use super::export;
+use super::{export, known_layers};
 use crate::command::data::registry::{login, oci};
 
 #[derive(Clone, Copy)]
 pub(super) struct Target<'a> {
+    pub(super) connection: &'a Connection,
     pub(super) login: &'a RegistryLogin,
+    /// The repositories that may have some of the layers.
+    pub(super) sources: &'a [String],
     pub(super) repository: &'a str,
     pub(super) tag: &'a str,
 }
@@ -73,7 +77,8 @@ impl Builder {
         fs::remove_file(archive)?;
 
         let repository = oci::repository(target.login, target.repository)?;
-        export::push(&directory, &repository, target.tag).await
+        let known = known_layers::find(target.connection, target.login, target.sources);
+        export::push(&directory, &repository, target.tag, &Box::pin(known).await).await
     }
 
     /// Leaves the user's logins and certificates alone.

@@ -1,0 +1,70 @@
+//! Finds the layers that the registry already has, by their uncompressed digests, so that a push need not compress them to find out.
+//!
+//! Hosts verify that digest when they unpack a layer, so a wrong entry cannot change an image's files.
+
+use std::collections::BTreeMap;
+
+use futures_util::TryStreamExt as _;
+use futures_util::future::join_all;
+use roadstead_base::connection::Connection;
+use roadstead_client::proto::console::{ListImagesRequest, RegistryLogin, image_registry_rpc};
+use roadstead_client::registry::RemoteRepository;
+use serde::Deserialize;
+
+use super::export::{Descriptor, GZIP_LAYER, ZSTD_LAYER, diff_ids};
+use crate::command::data::registry::oci;
+
+/// For each repository.
+const NEWEST_IMAGES: usize = 3;
+
+/// The repository and the blob of each layer.
+pub(super) type KnownLayers = BTreeMap<String, (String, Descriptor)>;
+
+#[derive(Deserialize)]
+struct ImageManifest {
+    config: Descriptor,
+    layers: Vec<Descriptor>,
+}
+
+/// Searches repositories, of which later ones take precedence. Whatever cannot be read only costs a longer push.
+pub(super) async fn find(
+    connection: &Connection,
+    login: &RegistryLogin,
+    repositories: &[String],
+) -> KnownLayers {
+    let search = async |name: &String| {
+        let request = ListImagesRequest {
+            repository: Some(name.clone()),
+        };
+        let listed = connection
+            .call(image_registry_rpc::ListImages, &request)
+            .await
+            .ok()?;
+        let repository = oci::repository(login, name).ok()?;
+        let newest = listed.images.iter().take(NEWEST_IMAGES);
+        let images = join_all(newest.map(|image| layers(&repository, image.digest()))).await;
+        let layers = images.into_iter().flatten().flatten();
+        Some(Vec::from_iter(
+            layers.map(|(id, blob)| (id, (name.clone(), blob))),
+        ))
+    };
+    let found = join_all(repositories.iter().map(search)).await;
+    found.into_iter().flatten().flatten().collect()
+}
+
+async fn layers(repository: &RemoteRepository, image: &str) -> Option<Vec<(String, Descriptor)>> {
+    let manifest = repository.manifest(image).await.ok()?;
+    let manifest: ImageManifest = serde_json::from_slice(&manifest.content).ok()?;
+    let config = repository.blob(&manifest.config.digest).await.ok()?;
+    let config = config.map_ok(Vec::from).try_concat().await.ok()?;
+
+    let layers = diff_ids(&config).ok()?.into_iter().zip(manifest.layers);
+    // Docker's own media types do not belong in an OCI manifest.
+    let in_oci_form = |(id, blob): (String, Descriptor)| {
+        let mut types = [("gzip", GZIP_LAYER), ("zstd", ZSTD_LAYER)].into_iter();
+        let (_, media_type) = types.find(|(suffix, _)| blob.media_type.ends_with(suffix))?;
+        let media_type = media_type.to_owned();
+        Some((id, Descriptor { media_type, ..blob }))
+    };
+    Some(layers.filter_map(in_oci_form).collect())
+}
