@@ -8,7 +8,7 @@
 //! args             the tree of commands, its help, and hints for mistakes
 //! command          one folder for each group of `ctl --help`: flags to requests
 //! rollout          follows a deployment
-//! views  stream    responses as text; the streams of `exec`, `cp` and `port-forward`
+//! views  stream    responses as text; the streams of `exec`, `cp`, `port-forward` and task logs
 //! c_heap           tunes the C library's allocator
 //! ```
 

@@ -1,6 +1,7 @@
 //! Streams to a host, shared by `ctl exec`, `cp`, `port-forward` and `volume backup`.
 
 pub(crate) mod archive;
+pub(crate) mod task_log;
 
 use std::error::Error as _;
 

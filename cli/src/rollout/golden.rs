@@ -72,6 +72,8 @@ fn view(
     tasks: Vec<TaskView>,
 ) -> ServiceView {
     ServiceView {
+        crashed_task: None,
+        crashed_container: None,
         verdict: None,
         failure: None,
         service_deployments: Vec::new(),

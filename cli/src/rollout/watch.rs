@@ -16,6 +16,7 @@ use super::lines::{self, Lines};
 use super::live::Screen;
 use super::progress;
 use super::receipt::Receipt;
+use crate::stream::task_log;
 
 /// How long the control plane may be unreachable before the watch gives up. The rollout does not depend on the watch.
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -23,6 +24,7 @@ const RECONNECT_TIMEOUT: Duration = Duration::from_secs(120);
 const OPEN_STREAM_TIMEOUT: Duration = Duration::from_secs(10);
 /// Redraw interval for the elapsed time.
 const FRAME: Duration = Duration::from_millis(100);
+const KEEPS_RETRYING: &str = "The deployment keeps retrying for now, because a dependency may still be starting. To fix the cause, press Ctrl-C and deploy again.";
 
 /// How progress is displayed.
 #[derive(Debug)]
@@ -88,6 +90,7 @@ async fn watch(
                     )?;
                 }
                 let watched = WatchState {
+                    connection,
                     rollout,
                     display,
                     receipt,
@@ -160,6 +163,7 @@ async fn open(
 
 /// The state that a stream of views updates.
 struct WatchState<'a> {
+    connection: &'a Connection,
     rollout: &'a Rollout,
     display: &'a mut Display,
     receipt: &'a mut Receipt,
@@ -174,12 +178,24 @@ impl WatchState<'_> {
     ) -> Result<End, Error> {
         let rollout = self.rollout;
         let mut frame = tokio::time::interval(FRAME);
-        let mut view = first;
+        let (mut view, mut crashed_task, mut has_shown_crash) = (first, None, false);
         loop {
             self.receipt.update(rollout, &view);
             self.display.view(rollout, &view, self.began.elapsed())?;
             if let Some(outcome) = outcome(rollout, &view) {
                 return outcome.map(|()| End::Completed);
+            }
+            if !has_shown_crash && view.crashed_task.is_some() && view.crashed_task != crashed_task
+            {
+                crashed_task.clone_from(&view.crashed_task);
+                let (task, container) = (view.crashed_task(), view.crashed_container());
+                let lines =
+                    task_log::last_lines(self.connection, &rollout.service, task, container);
+                if let Some(lines) = Box::pin(lines).await {
+                    self.display.erase()?;
+                    eprintln!("\n{lines}\n{KEEPS_RETRYING}\n");
+                    has_shown_crash = true;
+                }
             }
 
             view = loop {

@@ -13,6 +13,7 @@ use crate::deployment::waits::{self, Wait};
 use crate::fitness::{first_start, passes_checks};
 use crate::id::{DeploymentId, ServiceId, TaskId};
 use crate::state::release::{self, Cause, Kind};
+use crate::state::schedule::outcome::essential_containers;
 use crate::state::service::{Deployment, Failure, RolloutState, Service, ServiceStatus};
 use crate::state::task::StopCode;
 use crate::{ClusterState, Timestamp, health, wording};
@@ -185,6 +186,31 @@ pub(crate) fn explain(
         reason: format!("{reason}{}", newest.unwrap_or_default()),
         task: deployment.and_then(|deployment| telling_task(state, service, deployment.id)),
     }
+}
+
+/// Returns a crashed task and its container, if a service's first deployment keeps retrying after several crashes. Its verdict is far off,
+/// because a dependency may still be starting.
+#[must_use]
+pub fn crash_of_first_deployment<'a>(
+    state: &'a ClusterState,
+    service: &Service,
+) -> Option<(&'a TaskId, &'a str)> {
+    let deployment = service.deployment_in_progress()?;
+    if !service.completed.is_empty() || deployment.failed_tasks < 2 {
+        return None;
+    }
+    let task = state
+        .tasks
+        .get(&telling_task(state, &service.id, deployment.id)?)?;
+    // The other containers exit with 0, or with the code of the signal that stops them.
+    let containers = essential_containers(state, task).into_iter();
+    let container = containers.min_by_key(|container| match container.exit_code {
+        Some(1..128) => 0,
+        Some(128..) => 1,
+        _ => 2,
+    });
+    let container = container.filter(|_| task.stopped())?;
+    Some((&task.id, &container.name))
 }
 
 /// Returns the deployment's newest task that crashed, or else its newest one that ran.

@@ -1,7 +1,5 @@
 //! Reports a release's outcome and the running workloads, and chooses the exit code.
 
-use std::time::Duration;
-
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::terminal;
@@ -10,9 +8,7 @@ use roadstead_client::proto::console::{Release, ReleaseFailure, ReleaseService};
 use super::{submit, view};
 use crate::command::deploy::service::safety;
 use crate::command::deploy::task;
-
-const LOG_LINES: i32 = 20;
-const LOG_TIMEOUT: Duration = Duration::from_secs(5);
+use crate::stream::task_log;
 
 pub(super) fn title(release: &Release) -> String {
     match release.project() {
@@ -53,17 +49,16 @@ pub(super) async fn judge(connection: &Connection, release: &Release) -> Result<
         .task
         .as_ref()
         .filter(|_| failure.kind() == "service")
-        && let Ok(Ok(lines)) = tokio::time::timeout(
-            LOG_TIMEOUT,
-            Box::pin(task::wait::last_lines(connection, task, LOG_LINES)),
-        )
+        && let Ok(container) = Box::pin(task::wait::main_container(connection, task)).await
+        && let Some(lines) = Box::pin(task_log::last_lines(
+            connection,
+            failure.name(),
+            task,
+            &container,
+        ))
         .await
-        && !lines.is_empty()
     {
-        eprintln!("\nlast log lines of {} (task {task:.8}):", failure.name());
-        lines
-            .iter()
-            .for_each(|line| eprintln!("  {}", terminal::line(&without_colours(line))));
+        eprintln!("\n{lines}");
     }
     eprintln!("\n{}\n", summary(release));
 
@@ -128,17 +123,6 @@ fn summary(release: &Release) -> String {
         }
     }
     Vec::from_iter(lines.iter().map(|line| terminal::plain(line))).join("\n")
-}
-
-/// Drops the colour codes of a log line, which would be shown as escaped text.
-fn without_colours(line: &str) -> String {
-    let mut parts = line.split("\x1b[");
-    let first = parts.next().unwrap_or_default().to_owned();
-    parts.fold(first, |text, part| {
-        let rest = part
-            .trim_start_matches(|character: char| character.is_ascii_digit() || character == ';');
-        text + rest.strip_prefix('m').unwrap_or(part)
-    })
 }
 
 fn service_line(service: &ReleaseService) -> String {

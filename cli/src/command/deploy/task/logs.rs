@@ -2,7 +2,7 @@
 
 use std::error::Error as _;
 
-use roadstead_base::connection::{Connection, is_final, with_request_id};
+use roadstead_base::connection::{Connection, is_final};
 use roadstead_base::error::Error;
 use roadstead_base::output::{self, Format};
 use roadstead_client::proto::console::{LogChunk, TaskLogsRequest};
@@ -10,6 +10,7 @@ use roadstead_client::proto::ecs::{Container, Task};
 use tonic::{Status, Streaming};
 
 use crate::command::lookup::short_id;
+use crate::stream::task_log;
 
 const LOST: &str = "the connection to the control plane was lost";
 
@@ -43,36 +44,6 @@ pub(super) async fn follow(
     run(connection, logs).await
 }
 
-/// Returns the last lines of a container's log.
-pub(super) async fn tail(
-    connection: &Connection,
-    task: &str,
-    container: String,
-    count: i32,
-) -> Result<Vec<String>, Error> {
-    let request = TaskLogsRequest {
-        cluster: connection.cluster.clone(),
-        task: Some(task.to_owned()),
-        container: Some(container),
-        tail: Some(count),
-        ..Default::default()
-    };
-    let (mut stream, mut lines) = (open_log(connection, &request).await?, Vec::new());
-    while let Some(chunk) = stream.message().await? {
-        lines.push(chunk.message().trim_end().to_owned());
-    }
-    Ok(lines)
-}
-
-async fn open_log(
-    connection: &Connection,
-    request: &TaskLogsRequest,
-) -> Result<Streaming<LogChunk>, Error> {
-    connection
-        .console(async |mut console| console.task_logs(with_request_id(request.clone())).await)
-        .await
-}
-
 /// Prints the log, oldest line first, until it ends or the user interrupts. With `-o json`, prints one object per line.
 pub(super) async fn run(connection: &Connection, logs: Logs) -> Result<(), Error> {
     let task = short_id::task(connection, logs.task).await?;
@@ -84,7 +55,7 @@ pub(super) async fn run(connection: &Connection, logs: Logs) -> Result<(), Error
         tail: logs.tail,
         since: None,
     };
-    let stream = open_log(connection, &request).await?;
+    let stream = task_log::open(connection, &request).await?;
     print(stream, task.clone(), connection.format).await?;
     if request.follow == Some(true) {
         ended(connection, task, request.container.as_deref()).await?;
@@ -167,6 +138,8 @@ fn write(chunk: &LogChunk, format: Format) -> Result<(), Error> {
 
 #[cfg(test)]
 mod tests {
+    use roadstead_base::connection::with_request_id;
+
     use super::*;
     use crate::fake_server::{Script, Server};
 

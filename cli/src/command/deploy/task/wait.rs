@@ -68,17 +68,8 @@ pub(crate) async fn show_job(connection: &Connection, id: &str) -> Result<(), Er
     follow(connection, id, &main_container(connection, id).await?).await
 }
 
-/// Returns the end of the log of a task's main container.
-pub(crate) async fn last_lines(
-    connection: &Connection,
-    id: &str,
-    count: i32,
-) -> Result<Vec<String>, Error> {
-    logs::tail(connection, id, main_container(connection, id).await?, count).await
-}
-
 /// Returns an essential container, and prefers one that has failed.
-async fn main_container(connection: &Connection, id: &str) -> Result<String, Error> {
+pub(crate) async fn main_container(connection: &Connection, id: &str) -> Result<String, Error> {
     let mut described = describe(connection, vec![id.to_owned()]).await?;
     let task = described
         .tasks

@@ -61,7 +61,10 @@ pub(crate) fn view(
         let compared = presence.compare(entry.deployment, entry.spec.rollout.analysis);
         entry.reported(Some(presence.counts(entry.deployment.id)), compared)
     };
+    let crash = verdict::crash_of_first_deployment(state, service);
     Ok(console::ServiceView {
+        crashed_task: crash.map(|(task, _)| task.to_string()),
+        crashed_container: crash.map(|(_, container)| container.to_owned()),
         service_deployments: entries(state, service, now)
             .take(NEWEST_DEPLOYMENTS)
             .map(reported)
