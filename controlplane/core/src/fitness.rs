@@ -7,11 +7,14 @@ use std::time::Duration;
 
 use crate::Timestamp;
 use crate::state::ClusterState;
+use crate::state::service::retry::FAILED_START_WINDOW;
 use crate::state::service::{Service, ServiceLoadBalancer};
 use crate::state::task::{DesiredStatus, HealthStatus, LastStatus, TargetHealth, Task};
 
 /// How long a task with no load balancer or health check must run before it counts towards the minimum healthy percent.
-pub(crate) const PROBATION: Duration = Duration::from_secs(40);
+const PROBATION: Duration = Duration::from_secs(40);
+/// The same with a minimum ready time, for which a deployment keeps its old tasks anyway.
+const SHORT_PROBATION: Duration = Duration::from_secs(2);
 
 /// How long an agent may be disconnected before its tasks count as lost, unless there is another health signal. See
 /// docs/design/0008.
@@ -49,6 +52,20 @@ pub fn passes_checks(state: &ClusterState, service: &Service, task: &Task) -> bo
         )
 }
 
+/// Returns how long a task without health checks must run before it counts as healthy.
+pub(crate) fn probation(state: &ClusterState, service: &Service) -> Duration {
+    // Servers of 0.5.0 must reach the same result in `apply`.
+    if !state.settings.has_safe_defaults || service.spec.rollout.min_ready_seconds.unwrap_or(0) == 0
+    {
+        PROBATION
+    } else if service.failed_starts > 0 {
+        // A healthy task ends the backoff.
+        FAILED_START_WINDOW
+    } else {
+        SHORT_PROBATION
+    }
+}
+
 /// Returns when a task without health checks starts to count as healthy. No report marks that moment.
 pub(crate) fn healthy_by_time(
     state: &ClusterState,
@@ -57,7 +74,7 @@ pub(crate) fn healthy_by_time(
 ) -> Option<Timestamp> {
     let unchecked = matches!(check_result(state, service, task), CheckResult::Unchecked);
     let since = task.running_since.filter(|_| unchecked);
-    since.map(|since| since.after(PROBATION))
+    since.map(|since| since.after(probation(state, service)))
 }
 
 /// Like [`judge`], but a task in its [`first_start`] is not replaced, and the grace period does not cover the loss of a host. `apply` must not
@@ -125,14 +142,14 @@ fn judge(
     let since = task.running_since.unwrap_or(now);
     let grace = Duration::from_secs(service.spec.health_check_grace_period_seconds.into());
     let grace_ends = since.after(grace);
-    let probation_ends = since.after(PROBATION);
+    let probation = probation(state, service);
     let (fitness, until) = match check_result(state, service, task) {
         CheckResult::Unhealthy(_) if now.distance(since) < grace => {
             (Fitness::Pending, Some(grace_ends))
         }
         CheckResult::Unhealthy(reason) => (Fitness::Unhealthy(reason), None),
-        CheckResult::Unchecked if now.distance(since) < PROBATION => {
-            (Fitness::Pending, Some(probation_ends))
+        CheckResult::Unchecked if now.distance(since) < probation => {
+            (Fitness::Pending, Some(since.after(probation)))
         }
         CheckResult::Unchecked | CheckResult::Healthy => (Fitness::Healthy, None),
         CheckResult::Pending => (Fitness::Pending, None),

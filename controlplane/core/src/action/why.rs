@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Action, Kind, status, task};
 use crate::display::{self, plain_problem};
-use crate::fitness::{PROBATION, healthy_by_time};
+use crate::fitness::{healthy_by_time, probation};
 use crate::health::{running_tasks, unready_cause};
 use crate::id::subject::Subject;
 use crate::id::{ClusterName, DeploymentId, ServiceId, ServiceName};
@@ -52,7 +52,7 @@ fn service_summary(state: &ClusterState, id: &ServiceId) -> Option<String> {
         }
         Some(_) if is_unchecked(state, service) => text.push_str(&format!(
             " Its tasks have no health check, so each counts as healthy after {} s.",
-            PROBATION.as_secs()
+            probation(state, service).as_secs()
         )),
         Some(_) | None => {}
     }

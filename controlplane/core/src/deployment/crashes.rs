@@ -66,6 +66,7 @@ pub fn of_deployment<'a>(
         let was_ready = task.was_healthy
             && task
                 .healthy_since
+                .or(task.running_since)
                 .is_none_or(|since| at.since(since) >= min_ready);
         let is_after_end =
             deployment.rollout_state == RolloutState::Completed && *at > deployment.updated_at;

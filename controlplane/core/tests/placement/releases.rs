@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
+use roadstead_core::Command;
 use roadstead_core::state::service::{
     CircuitBreaker, ResolvedImage, RolloutState, Service, ServiceUpdate,
 };
+use roadstead_core::state::settings::SettingChange;
 use roadstead_core::state::task::{HealthStatus, LastStatus, Task};
 
 use crate::fleet::{Fleet, service};
@@ -270,4 +272,38 @@ fn a_paused_deployment_keeps_its_old_tasks() {
     });
     fleet.run_healthy_for(60);
     assert_eq!(of_revision(&fleet, 1).len(), 2);
+}
+
+/// Returns how many seconds it takes to replace three workers one at a time.
+fn worker_rollout_seconds(min_ready_seconds: Option<u32>) -> usize {
+    let mut fleet = Fleet::new(&["a"]);
+    fleet.apply(Command::ChangeSetting(SettingChange::AdoptSafeDefaults));
+    let mut worker = || fleet.register("web", |worker| worker.containers[0].health_check = None);
+    let [old, new] = [worker(), worker()];
+    fleet.create("web", 3, |spec| {
+        spec.task_definition = old;
+        spec.rollout.min_ready_seconds = min_ready_seconds;
+        spec.deployment_configuration.maximum_percent = 134;
+    });
+    fleet.run_healthy_for(60);
+
+    let update = ServiceUpdate {
+        task_definition: Some(new),
+        ..ServiceUpdate::default()
+    };
+    fleet.begin_update("web", update);
+    let seconds = (0..300).take_while(|_| {
+        fleet.run_healthy_for(1);
+        web(&fleet).primary().rollout_state == RolloutState::InProgress
+    });
+    seconds.count()
+}
+
+#[test]
+fn the_minimum_ready_time_replaces_the_probation_of_each_worker() {
+    let seconds = [Some(10), None].map(worker_rollout_seconds);
+    assert!(
+        (10..=20).contains(&seconds[0]) && seconds[1] >= 120,
+        "{seconds:?}"
+    );
 }

@@ -1,16 +1,11 @@
 //! Retries the services that are waiting for an image.
 
-use std::time::Duration;
-
 use crate::ClusterState;
 use crate::state::keys::ServiceKey;
 use crate::state::registry::Reference;
 use crate::state::service::Service;
+use crate::state::service::retry::FAILED_START_WINDOW;
 use crate::state::task::{LastStatus, Task};
-
-/// A task that exits sooner than this counts as a failed start. ECS applies no backoff to tasks that reached RUNNING,
-/// but its restarts are slow enough not to need one.
-const FAILED_START_WINDOW: Duration = Duration::from_secs(10);
 
 /// Returns whether a stopped task failed to start, using the agent's timestamps. `before` is its previous status.
 pub(super) fn is_failed_start(task: &Task, before: LastStatus) -> bool {

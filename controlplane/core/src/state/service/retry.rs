@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 use super::Service;
 use crate::Timestamp;
 
+/// A task that exits sooner than this counts as a failed start. ECS applies no backoff to tasks that reached RUNNING,
+/// but its restarts are slow enough not to need one.
+pub(crate) const FAILED_START_WINDOW: Duration = Duration::from_secs(10);
 /// The initial and maximum backoff.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
 const MAX_BACKOFF: Duration = Duration::from_secs(15 * 60);
