@@ -26,7 +26,7 @@ struct ImageManifest {
     layers: Vec<Descriptor>,
 }
 
-/// Searches repositories, of which later ones take precedence. Whatever cannot be read only costs a longer push.
+/// Searches repositories, of which later ones take precedence. An unreadable image only makes the push longer.
 pub(super) async fn find(
     connection: &Connection,
     login: &RegistryLogin,
