@@ -151,7 +151,8 @@ async fn autoscale(world: Arc<World>, server: usize, rules: Rules, samples: Samp
         let mut autoscaler = Autoscaler::default();
         autoscaler.follow(rules.clone());
         while let Some(replica) = leading() {
-            let commands = autoscaler.pass(&replica.newest(), world.now(), &|_, window| {
+            let now = world.now();
+            let commands = autoscaler.pass(&replica.newest(), now, now, &|_, window| {
                 Ok(series(&samples, window, plant))
             });
             if !commands.is_empty() && replica.propose(commands).await.is_err() {

@@ -1,6 +1,6 @@
 //! Alarm evaluation: an alarm is in ALARM when M of the last N periods breach its threshold.
 //!
-//! Periods form a sliding window that ends at the latest multiple of ten seconds, when samples are taken.
+//! Periods form a sliding window that ends with the newest sample. Samples are taken at multiples of ten seconds.
 //!
 //! Custom metrics can arrive late. As in CloudWatch's evaluation range, older datapoints then replace the missing ones.
 //! The control plane's own samples are never late, so a gap in them counts immediately.

@@ -15,12 +15,15 @@ pub mod policy_rule;
 mod scheduled;
 mod target;
 mod twins;
+pub mod warm_up;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use crate::alarm::{Action, Alarm, Evaluation, Read};
 use crate::id::ServiceId;
 use crate::state::alarm::{AlarmState, Transition};
+use crate::state::service::scaling::ActivityEnd;
 use crate::{ClusterState, Command, Timestamp};
 use policy::Signal;
 pub use policy::{Adjustment, Policy, Step, Steps, Tracking};
@@ -30,6 +33,8 @@ use twins::Twins;
 
 /// Samples are taken at multiples of this.
 const SAMPLE_MILLISECONDS: i64 = 10_000;
+/// How long alarms wait for a sample.
+const SAMPLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Keeps a pass short. Remaining alarms wait for the next pass.
 const MAX_EVALUATIONS: usize = 200;
 
@@ -56,10 +61,18 @@ impl Autoscaler {
         self.rules = rules;
     }
 
-    /// Runs one pass and returns the commands to propose.
-    pub fn pass(&mut self, state: &ClusterState, now: Timestamp, read: Read<'_>) -> Vec<Command> {
+    /// Runs one pass and returns the commands to propose. `sampled_at` is the time of the newest sample that `read` sees.
+    pub fn pass(
+        &mut self,
+        state: &ClusterState,
+        now: Timestamp,
+        sampled_at: Timestamp,
+        read: Read<'_>,
+    ) -> Vec<Command> {
+        let newest = sampled_at.clamp(now.before(SAMPLE_TIMEOUT), now);
+        let end = Timestamp(newest.0 - newest.0 % SAMPLE_MILLISECONDS);
         let twins = Twins::default();
-        self.evaluate(state, now, &|metric, window| {
+        self.evaluate(state, now, end, &|metric, window| {
             twins.read(state, read, metric, window)
         });
         let gone = state
@@ -75,7 +88,7 @@ impl Autoscaler {
         }
         let signals = self.signals();
         for (id, target) in &self.rules.targets {
-            if state.scaling_end(id).is_some() {
+            if has_activity_ended(state, id, now) {
                 commands.push(Command::EndScalingActivity {
                     service: id.clone(),
                     at: now,
@@ -92,8 +105,8 @@ impl Autoscaler {
         commands
     }
 
-    /// Evaluates the most overdue alarms. A manually set state replaces one evaluation.
-    fn evaluate(&mut self, state: &ClusterState, now: Timestamp, read: Read<'_>) {
+    /// Evaluates the most overdue alarms up to `end`. A manually set state replaces one evaluation.
+    fn evaluate(&mut self, state: &ClusterState, now: Timestamp, end: Timestamp, read: Read<'_>) {
         let mut due = Vec::new();
         for (name, alarm) in &self.rules.alarms {
             let next = self.evaluations.get(name).map(|(next, _)| *next);
@@ -104,13 +117,12 @@ impl Autoscaler {
                     value: set.value,
                     since: set.at,
                 };
-                self.evaluations.insert(name.clone(), (now, evaluation));
-            } else if next <= Some(now) {
+                self.evaluations.insert(name.clone(), (end, evaluation));
+            } else if next <= Some(end) {
                 due.push((next, alarm));
             }
         }
         due.sort_by_key(|(next, _)| *next);
-        let end = Timestamp(now.0 - now.0 % SAMPLE_MILLISECONDS);
         for (_, alarm) in due.into_iter().take(MAX_EVALUATIONS) {
             let evaluation = alarm.evaluate(state.alarm_state(&alarm.name), end, read);
             self.evaluations.insert(
@@ -148,6 +160,16 @@ impl Autoscaler {
         }
         all
     }
+}
+
+/// An activity succeeds only when its tasks are ready, because their warm-up counts from its end.
+fn has_activity_ended(state: &ClusterState, id: &ServiceId, now: Timestamp) -> bool {
+    state.scaling_end(id).is_some_and(|end| {
+        end == ActivityEnd::Overridden
+            || !state
+                .live_tasks_of(id)
+                .any(|task| warm_up::is_starting(state, task, now))
+    })
 }
 
 fn set_by_hand<'a>(

@@ -11,10 +11,11 @@ mod usage;
 
 use std::error::Error;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
+use roadstead_core::alarm::builtin::sample_seconds;
 use roadstead_store::metrics::{Batch, MetricStore, MetricsError, Point, Series, Tier};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
@@ -32,10 +33,6 @@ pub(crate) use usage::UsageRelay;
 
 /// Seconds between two samples.
 pub(crate) const INTERVAL: u64 = Tier::SECONDS.step;
-/// Sampling cost grows with the task count. Above this count, samples are less frequent and there are no per-task
-/// series.
-const MANY_TASKS: usize = 100_000;
-const INTERVAL_OF_MANY_TASKS: u64 = 60;
 /// Maximum agents queried concurrently. More responses at once would delay their heartbeats.
 const ASKED_AT_ONCE: usize = 256;
 /// Seconds between flushes of in-memory samples to files.
@@ -51,6 +48,8 @@ pub(crate) struct Metrics {
     pub(crate) usage: UsageRelay,
     node: Arc<Node>,
     store: Arc<MetricStore>,
+    /// The time of the newest round that this server has sampled and stored.
+    sampled_at: Arc<AtomicU64>,
     copies: Copies,
     readers: Arc<Semaphore>,
     writers: Arc<Semaphore>,
@@ -68,6 +67,7 @@ impl Metrics {
             usage: UsageRelay::default(),
             node: Arc::clone(node),
             store: Arc::new(store),
+            sampled_at: Arc::default(),
             copies: Copies::default(),
             readers: Arc::new(Semaphore::new(THREADS)),
             writers: Arc::new(Semaphore::new(THREADS)),
@@ -76,7 +76,7 @@ impl Metrics {
     }
 
     pub(crate) fn reader(&self) -> Reader {
-        Reader::from_store(&self.store)
+        Reader::new(&self.store, &self.sampled_at)
     }
 
     /// Maintains this server's store until `stop` is cancelled.
@@ -122,13 +122,8 @@ impl Metrics {
         term: Arc<LeaderTerm>,
         sampler: Arc<parking_lot::Mutex<Sampler>>,
     ) -> Result<(), JobError> {
-        let has_many = self.node.newest().tasks.len() > MANY_TASKS;
-        let at = next_multiple(if has_many {
-            INTERVAL_OF_MANY_TASKS
-        } else {
-            INTERVAL
-        })
-        .await;
+        let interval = sample_seconds(&self.node.newest());
+        let at = next_multiple(interval.into()).await;
 
         let earlier = std::mem::take(&mut *sampler.lock());
         *sampler.lock() = self.sample_once(&term, earlier, at).await;
@@ -164,7 +159,11 @@ impl Metrics {
             )
         });
         let (batch, sampler) = sampled.await;
-        tokio::join!(self.keep(batch.clone()), self.copy(&batch));
+        let keep = async {
+            self.keep(batch.clone()).await;
+            self.sampled_at.store(at, Ordering::Release);
+        };
+        tokio::join!(keep, self.copy(&batch));
         sampler
     }
 

@@ -40,6 +40,9 @@ KNOWN_CHANGES = [
     *((field, "ipv4", "dualstack") for field in ("IpAddressType", "ipAddressType")),
 ]
 
+# 0.6.0 scales out on each sample of the warm tasks. The fixtures' target tracking policies all track CPU.
+SCALE_OUT_ALARM = {"Namespace": "Roadstead/Service", "MetricName": "WarmCPUUtilization", "Period": 10}
+
 # Settings that a later release deleted.
 DELETED_SETTINGS = ["strict-permissions"]
 
@@ -47,6 +50,8 @@ DELETED_SETTINGS = ["strict-permissions"]
 def differences(expected: Any, actual: Any, path: str = "", *, may_grow: bool = False) -> Iterator[str]:
     """Yields a line for each value in `expected` that `actual` lacks or has changed."""
     if isinstance(expected, dict) and isinstance(actual, dict):
+        if "Period" in expected and "-AlarmHigh-" in expected.get("AlarmName", ""):
+            expected = expected | SCALE_OUT_ALARM
         for key, value in expected.items():
             if key not in actual:
                 yield f"{path}.{key}: missing, expected {json.dumps(value)}"

@@ -175,7 +175,7 @@ async fn a_service_tracks_its_requests_per_target_out_and_in() -> anyhow::Result
     let (trickle, rush) = (load(3)?, load(4)?);
     story.ctl("scaling set web --min 1 --max 6 --track requests=120")?;
     story
-        .says(5, "service events web", "from 1 to 4 tasks")
+        .says(1, "service events web", "from 1 to 4 tasks")
         .await?;
     let rush = rush.stop();
     let events = story

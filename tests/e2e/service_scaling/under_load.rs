@@ -96,7 +96,8 @@ async fn a_target_and_a_policy_of_terraform_act() -> anyhow::Result<()> {
     let rush = load(&web, 100)?;
     step(&cluster, "apply")?;
     runs(&cluster, 3).await?;
-    until_tasks(&cluster, 5, |count| count > 3).await?;
+    // The first tasks need a minute to warm up, and three samples follow.
+    until_tasks(&cluster, 2, |count| count > 3).await?;
     step(&cluster, "curve")?;
     assert_eq!(rush.stop().failed, 0);
     step(&cluster, "destroy")?;

@@ -2,11 +2,29 @@
 //!
 //! `ctl` checks thresholds against this list. The server maps the same metrics to their series, and a test there keeps both in step.
 
+use crate::ClusterState;
+
 pub const ECS: &str = "AWS/ECS";
 pub const INSIGHTS: &str = "ECS/ContainerInsights";
 pub const ELB: &str = "AWS/ApplicationELB";
 /// Metrics of a service that AWS does not have.
 pub const SERVICE: &str = "Roadstead/Service";
+/// The CPU utilization of a service, without the tasks that are warming up.
+pub const WARM_CPU: &str = "WarmCPUUtilization";
+
+/// Sampling cost grows with the task count. Above this count, samples are less frequent and there are no per-task
+/// series.
+pub const MANY_TASKS: usize = 100_000;
+
+/// Returns the time between two samples.
+#[must_use]
+pub fn sample_seconds(state: &ClusterState) -> u16 {
+    if state.tasks.len() > MANY_TASKS {
+        60
+    } else {
+        10
+    }
+}
 
 /// Metrics that have the same namespace and dimensions.
 #[derive(Debug, Clone, Copy)]
@@ -89,7 +107,7 @@ pub const SCOPES: &[Scope] = &[
         ],
     ),
     scope(ELB, &["LoadBalancer"], REQUESTS),
-    scope(SERVICE, BY_SERVICE, &["ErrorCount"]),
+    scope(SERVICE, BY_SERVICE, &["ErrorCount", WARM_CPU]),
 ];
 
 /// Returns whether only the control plane writes to a namespace.

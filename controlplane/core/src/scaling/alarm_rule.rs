@@ -208,8 +208,8 @@ impl From<TrackingAlarm> for Alarm {
             dimensions: dimensions
                 .map(|(name, value)| Dimension { name, value })
                 .collect(),
-            period: Some(60),
-            evaluation_periods: Some(alarm.minutes),
+            period: Some(alarm.period_seconds.into()),
+            evaluation_periods: Some(alarm.periods),
             threshold: Some(alarm.threshold),
             comparison_operator: Some(alarm.comparison.to_owned()),
             ..PutMetricAlarmRequest::default()

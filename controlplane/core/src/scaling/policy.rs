@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use crate::alarm::{Condition, Evaluation, Expression};
+use crate::alarm::builtin::WARM_CPU;
+use crate::alarm::{Condition, Evaluation, Expression, Metric};
 use crate::state::alarm::AlarmState;
 
 /// A target tracking or step scaling policy.
@@ -66,6 +67,17 @@ impl Signal<'_> {
         self.condition.comparison.is_upward()
     }
 
+    /// Returns the datapoint in the unit of a target value, which counts requests per minute.
+    fn tracked_value(&self) -> Option<f64> {
+        let value = self.evaluation.value?;
+        let counts_requests = matches!(&self.condition.watched, Expression::Metric(metric) if is_request_count(metric));
+        Some(if counts_requests {
+            value * 60.0 / f64::from(self.condition.period_seconds)
+        } else {
+            value
+        })
+    }
+
     /// Returns the task count that keeps this alarm from firing at the current load on `running` tasks, if that is more
     /// than one. Only works for metrics that are divided among the tasks.
     pub(super) fn quiet_with(&self, running: u32) -> Option<u32> {
@@ -73,7 +85,7 @@ impl Signal<'_> {
             return None;
         };
         let is_shared = match metric.name.as_str() {
-            "CPUUtilization" => metric.dimensions.contains_key("ServiceName"),
+            "CPUUtilization" | WARM_CPU => metric.dimensions.contains_key("ServiceName"),
             name => name == "RequestCountPerTarget",
         };
         let full = f64::from(running) * self.evaluation.value? / self.condition.threshold;
@@ -82,16 +94,23 @@ impl Signal<'_> {
     }
 }
 
+/// Returns whether a metric's datapoints grow with the length of their period.
+pub(super) fn is_request_count(metric: &Metric) -> bool {
+    metric.name == "RequestCountPerTarget" && metric.statistic == "Sum"
+}
+
 impl Policy {
     /// Returns the task count that the policy requests, starting from `base` tasks.
     pub(super) fn wanted(&self, base: u32, signal: &Signal<'_>) -> Option<u32> {
-        let value = signal.evaluation.value;
         match self {
             Self::Tracking(tracking) => Some(tasks(
-                (f64::from(base.max(1)) * value? / tracking.target_value).ceil(),
+                (f64::from(base.max(1)) * signal.tracked_value()? / tracking.target_value).ceil(),
             )),
             Self::Steps(steps) => {
-                let distance = value.map_or(0.0, |value| value - signal.condition.threshold);
+                let distance = signal
+                    .evaluation
+                    .value
+                    .map_or(0.0, |value| value - signal.condition.threshold);
                 steps.wanted(base, distance, signal.is_upward())
             }
         }

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use crate::alarm::{Action, Metric, Statistic};
+use super::policy::is_request_count;
+use crate::alarm::{Action, Metric, Statistic, builtin};
 use crate::arn::name_id;
 use crate::scaling::{Adjustment, Policy, Step, Steps, Tracking};
 use crate::state::document;
@@ -25,8 +26,23 @@ pub struct TrackingAlarm {
     pub metric: Metric,
     pub comparison: &'static str,
     pub threshold: f64,
-    pub minutes: i32,
+    pub period_seconds: u16,
+    pub periods: i32,
     pub created_at: Timestamp,
+}
+
+impl TrackingAlarm {
+    /// Shortens the period to one sample. A burst no longer than that touches two samples, so it cannot breach three periods.
+    fn watch_each_sample(&mut self, seconds: u16) {
+        self.period_seconds = seconds;
+        if is_request_count(&self.metric) {
+            // Alarms print their threshold, so keep three decimals.
+            self.threshold = (self.threshold * f64::from(seconds) / 60.0 * 1e3).round() / 1e3;
+        } else if self.metric.name == "CPUUtilization" {
+            self.metric.namespace = builtin::SERVICE.to_owned();
+            self.metric.name = builtin::WARM_CPU.to_owned();
+        }
+    }
 }
 
 pub fn tracking_alarms(state: &ClusterState) -> Result<Vec<TrackingAlarm>, Rejection> {
@@ -40,7 +56,7 @@ pub fn tracking_alarms(state: &ClusterState) -> Result<Vec<TrackingAlarm>, Rejec
         else {
             continue;
         };
-        let alarm = |side, comparison, threshold, minutes| TrackingAlarm {
+        let alarm = |side, comparison, threshold, periods| TrackingAlarm {
             name: format!(
                 "{TRACKING_PREFIX}{}-Alarm{side}-{}",
                 policy.resource,
@@ -50,10 +66,16 @@ pub fn tracking_alarms(state: &ClusterState) -> Result<Vec<TrackingAlarm>, Rejec
             metric: metric.clone(),
             comparison,
             threshold,
-            minutes,
+            period_seconds: 60,
+            periods,
             created_at: policy.created_at,
         };
-        alarms.push(alarm("High", "GreaterThanThreshold", target, 3));
+        let mut high = alarm("High", "GreaterThanThreshold", target, 3);
+        // Other metrics may be published only once a minute.
+        if tracking.predefined_metric_specification.is_some() {
+            high.watch_each_sample(builtin::sample_seconds(state));
+        }
+        alarms.push(high);
         if tracking.disable_scale_in != Some(true) {
             alarms.push(alarm("Low", "LessThanThreshold", target * 9.0 / 10.0, 15));
         }
@@ -87,9 +109,14 @@ impl ScalingPolicy {
         let target = tracking
             .target_value
             .filter(|value| value.is_finite() && *value > 0.0);
+        // A predefined metric is never late, so the warm-up of the added tasks is enough of a cooldown.
+        let default_out = tracking
+            .predefined_metric_specification
+            .is_some()
+            .then_some(0);
         Ok(Policy::Tracking(Tracking {
             target_value: target.ok_or("TargetValue must be a number above 0")?,
-            scale_out_cooldown: cooldown(tracking.scale_out_cooldown)?,
+            scale_out_cooldown: cooldown(tracking.scale_out_cooldown.or(default_out))?,
             scale_in_cooldown: cooldown(tracking.scale_in_cooldown)?,
         }))
     }

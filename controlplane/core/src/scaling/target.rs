@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::policy::{Policy, Signal};
+use super::warm_up::is_warming_up;
 use crate::id::ServiceId;
 use crate::state::document::scalable_target::ScalableTarget;
 use crate::state::service::RolloutState;
@@ -147,7 +148,7 @@ struct Situation<'a> {
 
 impl<'a> Situation<'a> {
     /// Returns the largest scale-out request. Tasks that are starting, or were added during the cooldown, count towards
-    /// it.
+    /// it. For target tracking, the cooldown lasts at least until the added tasks are warm.
     fn out(&self) -> Option<ScalingProposal<'a>> {
         let last = self.last.map(|activity| &activity.change);
         let wishes = self.signals.iter().filter_map(|&(policy, signal)| {
@@ -158,10 +159,14 @@ impl<'a> Situation<'a> {
             {
                 return None;
             }
+            let is_warming = matches!(policy, Policy::Tracking(_))
+                && self
+                    .last
+                    .is_some_and(|activity| is_warming_up(activity, since));
             let cooling = last.filter(|last| {
                 last.from < last.to
                     && last.to == self.desired
-                    && self.now.distance(last.at) < policy.scale_out_cooldown()
+                    && (is_warming || self.now.distance(last.at) < policy.scale_out_cooldown())
             });
             // A deployment runs more tasks than are desired, and not all of them have load.
             let base = self

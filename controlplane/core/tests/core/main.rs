@@ -23,6 +23,7 @@ mod schedules;
 mod settings;
 mod strategies;
 mod stuck_rollouts;
+mod target_tracking;
 mod traffic;
 mod volumes;
 mod world;

@@ -197,7 +197,8 @@ fn requests_count_also_when_a_deployment_has_moved_them_to_the_alternate_group()
     });
     let (mut state, _) = story.world.into_parts();
     state.services.insert(web.id.clone(), Arc::new(web));
-    let commands = leader.pass(&state, Timestamp(1_000_000_000), &|metric, _| {
+    let now = Timestamp(1_000_000_000);
+    let commands = leader.pass(&state, now, now, &|metric, _| {
         let is_green = metric.dimensions["TargetGroup"].contains("/green/");
         Ok(vec![Some(if is_green { 100.0 } else { 0.0 }); 2])
     });

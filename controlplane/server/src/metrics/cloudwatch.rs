@@ -8,7 +8,10 @@ mod names;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
+use roadstead_core::Timestamp;
 pub(crate) use roadstead_core::alarm::Statistic;
 use roadstead_store::metrics::{MetricStore, MetricsError, Point, Selection, Series, Tier};
 use roadstead_store::promql::quantile;
@@ -47,11 +50,22 @@ pub(crate) struct Datapoint {
 
 /// Read access to metrics for the leader's control loops. The default reader has no data.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Reader(Option<Arc<MetricStore>>);
+pub(crate) struct Reader {
+    store: Option<Arc<MetricStore>>,
+    sampled_at: Arc<AtomicU64>,
+}
 
 impl Reader {
-    pub(super) fn from_store(store: &Arc<MetricStore>) -> Self {
-        Self(Some(Arc::clone(store)))
+    pub(crate) fn new(store: &Arc<MetricStore>, sampled_at: &Arc<AtomicU64>) -> Self {
+        Self {
+            store: Some(Arc::clone(store)),
+            sampled_at: Arc::clone(sampled_at),
+        }
+    }
+
+    /// Returns the time of the newest round of samples that this server has taken.
+    pub(crate) fn sampled_at(&self) -> Timestamp {
+        Timestamp(0).after(Duration::from_secs(self.sampled_at.load(Ordering::Acquire)))
     }
 
     /// Runs `work` on a blocking thread. Without a store it runs inline, which keeps simulations deterministic.
@@ -59,7 +73,7 @@ impl Reader {
         &self,
         work: impl FnOnce(&Self) -> T + Send + 'static,
     ) -> T {
-        if self.0.is_none() {
+        if self.store.is_none() {
             return work(self);
         }
         let reader = self.clone();
@@ -71,7 +85,7 @@ impl Reader {
     /// Returns a point for each period that has samples, oldest first. May block on disk I/O.
     pub(crate) fn datapoints(&self, query: &MetricQuery) -> Result<Vec<Datapoint>, MetricsError> {
         let read = |store| Ok(read(store, query, None)?.0);
-        self.0.as_deref().map_or(Ok(Vec::new()), read)
+        self.store.as_deref().map_or(Ok(Vec::new()), read)
     }
 }
 

@@ -8,7 +8,7 @@ mod timetable;
 use std::sync::Arc;
 
 use roadstead_client::tick::Ticks;
-use roadstead_core::alarm::{Action, Metric, Series, Window};
+use roadstead_core::alarm::{Action, Metric, Series, Window, builtin};
 use roadstead_core::scaling::{Autoscaler, Rules, alarm_rule};
 use roadstead_core::state::author::Automation;
 use roadstead_core::{ClusterState, Command, Rejection, Timestamp};
@@ -18,7 +18,7 @@ use super::{SLOW_TICK, propose};
 use crate::clock;
 use crate::effects::automation::authorize;
 use crate::leader::LeaderTerm;
-use crate::metrics::{MetricQuery, Reader};
+use crate::metrics::{INTERVAL, MetricQuery, Reader};
 use crate::raft::log::Log;
 use targets::targets;
 use timetable::{Timetable, timetables};
@@ -56,6 +56,8 @@ fn is_policy_command(command: &Command) -> bool {
 struct Passes {
     /// The rules were read from the documents of this state, and checked against its authors and roles.
     seen: ClusterState,
+    /// The sampling interval of that state, on which the alarms of target tracking depend.
+    sample_seconds: u16,
     autoscaler: Autoscaler,
     timetables: Vec<Timetable>,
     trouble: Option<Rejection>,
@@ -82,7 +84,8 @@ impl Passes {
     ) -> Result<Vec<Command>, Rejection> {
         let is_current = self.seen.documents.ptr_eq(&state.documents)
             && self.seen.authors.ptr_eq(&state.authors)
-            && self.seen.roles.ptr_eq(&state.roles);
+            && self.seen.roles.ptr_eq(&state.roles)
+            && self.sample_seconds == builtin::sample_seconds(state);
         if !is_current {
             let may_act = |automation| authorize(state, &automation).is_ok();
             let (mut alarms, mut targets) = (alarm_rule::rules(state)?, targets(state)?);
@@ -110,6 +113,7 @@ impl Passes {
             self.seen.documents = state.documents.clone();
             self.seen.authors = state.authors.clone();
             self.seen.roles = state.roles.clone();
+            self.sample_seconds = builtin::sample_seconds(state);
         }
         let mut commands = Vec::new();
         for timetable in &self.timetables {
@@ -118,7 +122,9 @@ impl Passes {
         let bounds_change = !commands.is_empty();
         let decided = self
             .autoscaler
-            .pass(state, now, &|metric, window| read(metrics, metric, window));
+            .pass(state, now, metrics.sampled_at(), &|metric, window| {
+                read(metrics, metric, window)
+            });
         // Policies then wait for the next pass, which knows the new bounds.
         commands.extend(
             decided
@@ -131,7 +137,11 @@ impl Passes {
 
 fn read(metrics: &Reader, metric: &Metric, window: Window) -> Result<Series, String> {
     let period = u64::from(window.period_seconds);
-    let end = window.end.since(Timestamp(0)).as_secs();
+    let mut end = window.end.since(Timestamp(0)).as_secs();
+    // A sample describes the ten seconds before its time, so the one taken at the window's end belongs to the window.
+    if builtin::is_reserved(&metric.namespace) {
+        end += INTERVAL;
+    }
     let start = end.saturating_sub(period * u64::from(window.periods));
     let query = MetricQuery {
         namespace: metric.namespace.clone(),
@@ -154,8 +164,47 @@ fn read(metrics: &Reader, metric: &Metric, window: Window) -> Result<Series, Str
 #[cfg(test)]
 mod tests {
     use roadstead_core::state::document::{DocumentId, DocumentKind};
+    use roadstead_store::metrics::{self as store, Batch, MetricStore, Point};
 
     use super::*;
+
+    #[test]
+    fn the_newest_period_is_the_sample_that_was_taken_at_the_end_of_the_window() {
+        let directory = tempfile::tempdir().unwrap();
+        let samples = Arc::new(MetricStore::new(
+            directory.path().to_owned(),
+            u64::MAX,
+            |_| true,
+        ));
+        let end = crate::metrics::now() / 10 * 10;
+        let series = store::Series::new(
+            "roadstead_service_warm_cpu_utilization_percent",
+            &[("cluster", "default"), ("service", "web")],
+        );
+        for (age, value) in [(30, 1.0), (20, 2.0), (10, 3.0), (0, 4.0)] {
+            let points = vec![(series.clone(), Point::from_value(end - age, value))];
+            samples.record(&Batch::from_points(&points)).unwrap();
+        }
+
+        let reader = Reader::new(&samples, &Arc::new(end.into()));
+        let metric = Metric {
+            namespace: builtin::SERVICE.to_owned(),
+            name: builtin::WARM_CPU.to_owned(),
+            dimensions: [("ClusterName", "default"), ("ServiceName", "web")]
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .into(),
+            statistic: "Average".to_owned(),
+        };
+        let window = Window {
+            period_seconds: 10,
+            periods: 3,
+            end: reader.sampled_at(),
+        };
+        assert_eq!(
+            read(&reader, &metric, window).unwrap(),
+            [2.0, 3.0, 4.0].map(Some)
+        );
+    }
 
     #[test]
     fn documents_from_before_anything_acted_on_them_are_rules_too() {

@@ -189,7 +189,7 @@ fn service_dimensions(namespace: &str, name: &str, service: &Service) -> Result<
         }
         return Ok(vec![("TargetGroup".to_owned(), group.to_owned())]);
     }
-    if namespace == builtin::SERVICE {
+    if name == "ErrorCount" {
         // Only load balancers count errors.
         target_group(service)?;
     }

@@ -76,7 +76,7 @@ impl World {
         value: Option<f64>,
     ) -> &ClusterState {
         self.take(&Step::Wait(10));
-        for command in autoscaler.pass(&self.state, self.now, &|_, window| {
+        for command in autoscaler.pass(&self.state, self.now, self.now, &|_, window| {
             Ok(vec![value; window.periods as usize])
         }) {
             self.must(&command);

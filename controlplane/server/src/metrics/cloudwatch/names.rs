@@ -67,6 +67,11 @@ const UTILIZATION: &[Name] = &[
     level("CPUUtilization", "cpu_utilization_percent", PERCENT),
     level("MemoryUtilization", "memory_utilization_percent", PERCENT),
 ];
+const WARM_UTILIZATION: &[Name] = &[level(
+    builtin::WARM_CPU,
+    "warm_cpu_utilization_percent",
+    PERCENT,
+)];
 const RESERVATION: &[Name] = &[
     level("CPUReservation", "cpu_reservation_percent", PERCENT),
     level("MemoryReservation", "memory_reservation_percent", PERCENT),
@@ -192,6 +197,12 @@ const SCOPES: &[Scope] = &[
     scope(ELB, &[GROUP], "target_group", TARGETS),
     scope(ELB, &[BALANCER], "listener", REQUESTS),
     scope(builtin::SERVICE, &[CLUSTER, SERVICE], "deployment", ERRORS),
+    scope(
+        builtin::SERVICE,
+        &[CLUSTER, SERVICE],
+        "service",
+        WARM_UTILIZATION,
+    ),
 ];
 
 pub(super) fn all() -> impl Iterator<Item = (&'static Scope, &'static Name)> {

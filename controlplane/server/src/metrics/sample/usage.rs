@@ -5,6 +5,7 @@ mod service;
 use std::collections::BTreeMap;
 
 use roadstead_core::ClusterState;
+use roadstead_core::alarm::builtin::MANY_TASKS;
 use roadstead_core::fitness::passes_checks;
 use roadstead_core::id::{ContainerInstanceId, TaskId};
 use roadstead_core::state::container_instance::ContainerInstance;
@@ -13,7 +14,6 @@ use roadstead_proto::console::{ContainerUsage, InstanceUsage};
 use roadstead_store::metrics::Point;
 
 use super::{INTERVAL, Labels, Round};
-use crate::metrics::MANY_TASKS;
 use service::{add_to_service, amounts, utilization};
 
 const UNITS_PER_CORE: f64 = 1024.0;
@@ -121,7 +121,7 @@ pub(super) fn sample(
                     if serves { &mut services } else { &mut unready },
                     round.at,
                     own,
-                    utilization(state, own, &used),
+                    utilization(state, round.at, own, &used),
                 );
             }
         }

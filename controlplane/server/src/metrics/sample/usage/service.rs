@@ -1,7 +1,10 @@
 //! A task's contribution to the metrics of its service.
 
-use roadstead_core::ClusterState;
+use std::time::Duration;
+
+use roadstead_core::scaling::warm_up::is_warm;
 use roadstead_core::state::task::{LastStatus, Task};
+use roadstead_core::{ClusterState, Timestamp};
 use roadstead_store::metrics::Point;
 
 use super::{MEBIBYTE, Services, UNITS_PER_CORE, Used, owners};
@@ -52,7 +55,7 @@ pub(super) fn amounts(task: &Task, used: &Used) -> Values {
 }
 
 /// ECS measures against the reservation. A Compose service is measured against its limits, which it could otherwise never approach.
-pub(super) fn utilization(state: &ClusterState, task: &Task, used: &Used) -> Values {
+pub(super) fn utilization(state: &ClusterState, at: u64, task: &Task, used: &Used) -> Values {
     let definition = state.task_definitions.get(&task.task_definition);
     let compose = definition.filter(|definition| definition.content.compose_project().is_some());
     let cpu = definition
@@ -63,10 +66,13 @@ pub(super) fn utilization(state: &ClusterState, task: &Task, used: &Used) -> Val
         .unwrap_or(task.reserved.memory_mib);
 
     let cpu = if cpu > 0 { cpu.into() } else { UNITS_PER_CORE };
+    let cpu_percent = used.cpu_units().map(|units| units / cpu * 100.0);
+    let now = Timestamp(0).after(Duration::from_secs(at));
     vec![
+        ("cpu_utilization_percent", cpu_percent),
         (
-            "cpu_utilization_percent",
-            used.cpu_units().map(|units| units / cpu * 100.0),
+            "warm_cpu_utilization_percent",
+            cpu_percent.filter(|_| is_warm(state, task, now)),
         ),
         (
             "memory_utilization_percent",
