@@ -146,6 +146,7 @@ pub async fn run(
         control_plane.clone(),
         container_instance.clone(),
         Arc::clone(&listener),
+        config.data_dir.clone(),
     ));
     let Some(runtime) = until(&ending.asked, connect(&config, &network, &registry)).await else {
         return Ok(());
@@ -162,7 +163,7 @@ pub async fn run(
         share: config.image_share,
         data_dir: config.data_dir.clone(),
     };
-    roadstead_client::spawn(keep_images(images, stop.clone()));
+    roadstead_client::spawn(keep_images(images, Arc::clone(&registry), stop.clone()));
     let prefetches = prefetch::run(Arc::clone(&registry), runtime.images());
     roadstead_client::spawn(stop.clone().run_until_cancelled_owned(prefetches));
     let parts = HostParts {
@@ -198,8 +199,13 @@ pub async fn run_on<R: Runtime>(
     serve(&config, identity, runtime, None, control_plane, &ending).await
 }
 
-async fn keep_images(images: ImageRetention, stop: CancellationToken) {
-    until(&stop, images.keep()).await;
+async fn keep_images(
+    images: ImageRetention,
+    registry: Arc<ClusterRegistry>,
+    stop: CancellationToken,
+) {
+    let both = async { tokio::join!(images.keep(), images.pull_spares(&registry)) };
+    until(&stop, both).await;
 }
 
 async fn keep_endpoint(endpoint: TaskEndpoint, gateway: Ipv4Addr, stop: CancellationToken) {

@@ -54,7 +54,7 @@ async fn call(path: &str, message: &[u8]) -> (Code, Bytes) {
 
 fn request(digest: &str) -> Vec<u8> {
     let digest = digest.to_owned();
-    ReadBlobRequest { digest }.encode_to_vec()
+    ReadBlobRequest { digest, offset: 0 }.encode_to_vec()
 }
 
 #[tokio::test]

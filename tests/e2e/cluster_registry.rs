@@ -16,6 +16,7 @@ const DEADLINE: Duration = Duration::from_secs(60);
 struct Site {
     hosts: Hosts,
     servers: usize,
+    agents: usize,
     /// The home directory for the steps.
     directory: TempDir,
 }
@@ -32,6 +33,7 @@ impl Site {
         Ok(Self {
             hosts,
             servers: servers.into(),
+            agents: agents.into(),
             directory: tempfile::tempdir()?,
         })
     }
@@ -48,6 +50,8 @@ impl Site {
                 )
             })
             .collect();
+        let agents =
+            (self.servers..self.servers + self.agents).map(|host| self.hosts[host].namespace());
         let module = call.split('.').next().unwrap_or_default();
         let own = concat!(env!("CARGO_MANIFEST_DIR"), "/e2e");
         let tools = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/conda/bin");
@@ -73,6 +77,7 @@ impl Site {
                 ),
             )
             .env("SERVERS", serde_json::to_string(&servers)?)
+            .env("AGENTS", serde_json::to_string(&Vec::from_iter(agents))?)
             .status()?;
         ensure!(status.success(), "{call}: {status}");
         Ok(())
@@ -148,6 +153,15 @@ async fn hosts_share_cache_and_refuse_images() -> anyhow::Result<()> {
     ] {
         site.step(step)?;
     }
+    site.hosts.finish().await
+}
+
+#[tokio::test]
+#[ignore = "needs root: `make test-extended`"]
+async fn spare_hosts_pull_in_advance_and_a_broken_download_continues() -> anyhow::Result<()> {
+    let site = Site::new(1, 2).await?;
+    site.step("pulls.spare()")?;
+    site.step("pulls.broken_download(megabytes=40)")?;
     site.hosts.finish().await
 }
 

@@ -1,22 +1,23 @@
 //! Client for the cluster's built-in registry. Connects to the agent's known servers with the agent's certificate.
 //!
-//! Large blobs are fetched from another agent when possible (`neighbours`). `prefetch` pulls the images that
+//! Large blobs are fetched from another agent when possible (`download`, `neighbours`). `prefetch` pulls the images that
 //! deployments are waiting for.
 
+mod download;
 mod neighbours;
 pub(crate) mod prefetch;
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::stream::{self, BoxStream, StreamExt as _};
-use roadstead_client::proto::agent::blobs_client::BlobsClient;
+use futures_util::stream::BoxStream;
 use roadstead_client::proto::agent::image_sources_client::ImageSourcesClient;
 use roadstead_client::proto::agent::{
-    BlobSource, DesiredImages, LocateBlobRequest, OfferBlobRequest, ReadBlobRequest,
-    ResolveImageRequest,
+    BlobSource, DesiredImages, ListSpareImagesRequest, LocateBlobRequest, OfferBlobRequest,
+    ResolveImageRequest, SpareImages,
 };
-use roadstead_client::{ControlPlane, Endpoint, with_causes};
+use roadstead_client::{ControlPlane, with_causes};
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tonic::transport::Channel;
@@ -24,7 +25,7 @@ use tonic::{Code, Status, Streaming};
 use tracing::debug;
 
 use crate::network::peers;
-pub(crate) use neighbours::Content;
+use neighbours::{Content, Neighbours, Relay};
 
 /// How long a newly started agent waits to learn the registry's addresses.
 const FIRST_SET_DEADLINE: Duration = Duration::from_secs(10);
@@ -32,6 +33,8 @@ const FIRST_SET_DEADLINE: Duration = Duration::from_secs(10);
 const RESOLVE_DEADLINE: Duration = Duration::from_mins(30);
 /// Idle timeout for a blob source.
 const SOURCE_IDLE_TIMEOUT: Duration = Duration::from_secs(40);
+/// Short, because the download waits meanwhile.
+const OFFER_DEADLINE: Duration = Duration::from_secs(2);
 /// Smaller blobs are not worth fetching from another agent.
 const MIN_SHARED_BLOB_BYTES: u64 = 1 << 20;
 
@@ -45,7 +48,7 @@ pub(crate) struct ClusterRegistry {
     listener: Arc<peers::Listener>,
     /// The latest value received by the session.
     pub(crate) desired: watch::Sender<Option<DesiredImages>>,
-    pub(crate) neighbours: Arc<neighbours::Neighbours>,
+    pub(crate) neighbours: Arc<Neighbours>,
 }
 
 /// This host's download slot at a blob source. Released on drop.
@@ -60,13 +63,14 @@ impl ClusterRegistry {
         control_plane: ControlPlane,
         container_instance_id: String,
         listener: Arc<peers::Listener>,
+        data_dir: PathBuf,
     ) -> Self {
         Self {
             control_plane,
             container_instance_id,
             listener,
             desired: watch::Sender::default(),
-            neighbours: Arc::default(),
+            neighbours: Arc::new(Neighbours::new(data_dir)),
         }
     }
 
@@ -132,75 +136,44 @@ impl ClusterRegistry {
         })
     }
 
-    /// Streams a blob, up to the given number of bytes. containerd verifies the digest.
-    pub(crate) async fn read(
+    /// Offers a blob to other agents while it arrives. `content` reads it once it is stored.
+    ///
+    /// Call this only after the first chunk has arrived. Two hosts could otherwise wait for each other.
+    pub(crate) async fn offer(
         &self,
-        source: &BlobSource,
+        slot: &DownloadSlot,
         digest: &str,
-        max: u64,
-    ) -> Result<Chunks, Status> {
-        let opened = async {
-            BlobsClient::new(Box::pin(self.connect(source)).await?)
-                .read_blob(ReadBlobRequest {
-                    digest: digest.to_owned(),
-                })
-                .await
-        };
-        let chunks = within(SOURCE_IDLE_TIMEOUT, opened).await?.into_inner();
-        let chunks = stream::try_unfold((chunks, max), |(mut chunks, left)| async move {
-            let Some(chunk) = within(SOURCE_IDLE_TIMEOUT, chunks.message()).await? else {
-                return Ok(None);
-            };
-            let left = left
-                .checked_sub(chunk.data.len() as u64)
-                .ok_or_else(|| Status::data_loss("the blob exceeds its size limit"))?;
-            Ok(Some((chunk.data, (chunks, left))))
-        });
-        Ok(chunks.boxed())
-    }
-
-    /// Offers a blob to other agents, then releases the download slot used to fetch it.
-    pub(crate) async fn offer(&self, turn: DownloadSlot, digest: &str, content: Content) {
-        if turn.call.is_none() || !self.listener.open() {
-            return;
+        size: u64,
+        content: Content,
+    ) -> Relay {
+        if slot.call.is_none() || !self.listener.open() {
+            return Relay::default();
         }
-        self.neighbours.offer(digest, content);
+        let relay = self.neighbours.offer(digest, size, content);
+
         let request = OfferBlobRequest {
             container_instance_id: self.container_instance_id.clone(),
             digest: digest.to_owned(),
             port: peers::PORT.into(),
         };
-        if let Err(status) = within(SOURCE_IDLE_TIMEOUT, async {
-            ImageSourcesClient::new(self.server().await?)
-                .offer_blob(request)
-                .await
-        })
-        .await
-        {
-            debug!(
-                digest,
-                reason = status.message(),
-                "neighbours do not hear of this blob"
-            );
+        let announced = async {
+            let mut sources = ImageSourcesClient::new(self.server().await?);
+            sources.offer_blob(request).await
+        };
+        if let Err(status) = within(OFFER_DEADLINE, announced).await {
+            debug!(digest, reason = status.message(), "cannot announce a blob");
         }
+        relay
     }
 
-    async fn connect(&self, source: &BlobSource) -> Result<Channel, Status> {
-        let credentials = self.control_plane.credentials();
-        let credentials = credentials.as_deref();
-        if let Some((neighbour, credentials)) = source.neighbour.as_ref().zip(credentials) {
-            return peers::connect(neighbour, credentials)
-                .await
-                .map_err(|error| Status::unavailable(with_causes(&*error)));
-        }
-        for server in &source.servers {
-            if let Ok(endpoint) = server.parse::<Endpoint>()
-                && let Ok(channel) = endpoint.connect(credentials).await
-            {
-                return Ok(channel);
-            }
-        }
-        self.server().await
+    /// Returns the images of the services that could get a task on this host.
+    pub(crate) async fn spare_images(&self) -> Result<SpareImages, Status> {
+        let request = ListSpareImagesRequest {
+            container_instance_id: self.container_instance_id.clone(),
+        };
+        let mut sources = ImageSourcesClient::new(self.server().await?);
+        let response = within(SOURCE_IDLE_TIMEOUT, sources.list_spare_images(request)).await?;
+        Ok(response.into_inner())
     }
 
     async fn server(&self) -> Result<Channel, Status> {

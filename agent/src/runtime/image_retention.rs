@@ -1,8 +1,10 @@
-//! Garbage-collects unused images.
+//! Garbage-collects unused images, and pulls the `spares` for which the disk has room.
 //!
 //! Images in use by a container are never removed. Neither are imported images, because they cannot be pulled again.
 //! Other images are removed once unused for the retention period, unless the control plane may need them for a new
 //! task. They are removed earlier if the disk is nearly full or images exceed their share of it.
+
+mod spares;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

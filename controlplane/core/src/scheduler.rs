@@ -14,6 +14,7 @@ pub(crate) mod daemon;
 mod filter;
 mod holds;
 mod places;
+pub mod spares;
 pub(crate) mod surplus;
 mod zone;
 

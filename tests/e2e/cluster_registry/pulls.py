@@ -10,6 +10,7 @@ import oci
 from oci import ADDRESS, INDEX, PLATFORM, SERVERS, Registry, busybox, ctl, eventually, layer, told
 
 registry = Registry(SERVERS[:1])
+AGENTS = json.loads(os.environ["AGENTS"])
 
 
 def script(name):
@@ -36,6 +37,43 @@ def spread(name, hosts, megabytes, times):
     print(f"{megabytes} MB are on {hosts} hosts after {time.monotonic() - began:.0f} s, and the servers have sent them {found:.2f} times")
     assert times[0] <= found <= times[1]
     ctl(f"service delete {name} --force")
+
+
+def spare():
+    """A scale-out needs no download, because the other host has pulled the image after the deployment. The image is in two indexes."""
+    def received():
+        return sum(json.loads(oci.run("ip", "-n", host, "-j", "-s", "link", "show", "eth0"))[0]["stats64"]["rx"]["bytes"] for host in AGENTS)
+
+    size = 20 * 10**6
+    ctl("repository create spare")
+    image = registry.push("spare", None, busybox(), layer({"data": os.urandom(size)}))
+    inner = registry.put("spare", None, INDEX, manifests=[image | {"platform": PLATFORM}])
+    registry.put("spare", "1", INDEX, manifests=[inner])
+    oci.register("spare", f"{ADDRESS}/spare:1")
+    before = received()
+    ctl("service create spare --task-definition spare --desired-count 1 --min-ready 0s --wait")
+    eventually("both hosts to download the image", lambda: received() - before > 2 * size)
+
+    ctl("service update spare --desired-count 2")
+    eventually("the second task", lambda: told("service describe spare")["services"][0]["runningCount"] == 2)
+    assert received() - before < 2.5 * size
+    ctl("service delete spare --force")
+
+
+def broken_download(megabytes):
+    """A host's connection to the server is reset halfway through a layer, and the download continues from there."""
+    size = megabytes * 10**6
+    ctl("repository create broken")
+    registry.push("broken", "1", busybox(), layer({"data": os.urandom(size)}))
+    rules = f"""table inet cut {{ chain output {{ type filter hook output priority 0;
+        tcp sport 7443 ct reply bytes > {size * 6 // 10} counter reject with tcp reset; }}; }}"""
+    oci.run("nft", "-f", "-", given=rules.encode())
+    oci.run("sysctl", "-w", "net.netfilter.nf_conntrack_acct=1")
+    before = sent()
+    oci.once(f"{ADDRESS}/broken:1")
+    assert "counter packets 0 " not in oci.run("nft", "list", "table", "inet", "cut").decode()
+    assert sent() - before < 1.5 * size
+    oci.run("nft", "delete", "table", "inet", "cut")
 
 
 def prefetch():

@@ -28,6 +28,7 @@ mod running;
 mod scale_in;
 mod scale_out;
 mod serving;
+mod spares;
 mod stateful;
 mod stories;
 mod subnets;

@@ -8,6 +8,7 @@ use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use roadstead_core::deployment::prefetch;
 use roadstead_core::id::{ContainerInstanceId, DeploymentId};
+use roadstead_core::scheduler::spares;
 use roadstead_core::state::container_instance::ContainerInstance;
 use roadstead_core::state::document;
 use roadstead_core::state::document::repository::Repository;
@@ -19,9 +20,9 @@ use roadstead_core::{ClusterState, Command, Exception, Rejection};
 use roadstead_proto::agent::blobs_server::Blobs;
 use roadstead_proto::agent::image_sources_server::ImageSources;
 use roadstead_proto::agent::{
-    BlobChunk, BlobSource, DesiredImages, LocateBlobRequest, OfferBlobRequest, OfferBlobResponse,
-    Prefetch, ReadBlobRequest, ReportPrefetchRequest, ReportPrefetchResponse, ResolveImageRequest,
-    ResolveImageResponse,
+    BlobChunk, BlobSource, DesiredImages, ListSpareImagesRequest, LocateBlobRequest,
+    OfferBlobRequest, OfferBlobResponse, Prefetch, ReadBlobRequest, ReportPrefetchRequest,
+    ReportPrefetchResponse, ResolveImageRequest, ResolveImageResponse, SpareImages,
 };
 use roadstead_proto::pull_failure::NO_MANIFEST;
 use tonic::{Request, Response, Status};
@@ -31,6 +32,12 @@ use super::sources::Host;
 use crate::access::caller;
 use crate::clock;
 use crate::error::ApiError;
+
+/// Some tools wrap an index in another one.
+const MAX_NESTED_INDEXES: usize = 4;
+/// Each host asks for its spare images at this interval, or less often if that would exceed ten requests a second in all.
+const MIN_SPARE_PAUSE_MS: u64 = 5_000;
+const SPARE_PAUSE_MS_PER_HOST: u64 = 100;
 
 #[derive(Debug, Clone)]
 pub(crate) struct AgentRegistryService(pub(crate) Arc<Registry>);
@@ -116,37 +123,38 @@ impl AgentRegistryService {
         let contents = contents?;
         let by_name =
             |unknown: Rejection| Rejection::new(unknown.exception, format!("{written}: {unknown}"));
-        let (mut digest, image) = contents.image(&name.reference).map_err(by_name)?;
-        if image.blobs.is_empty() {
+        let (digest, image) = contents.image(&name.reference).map_err(by_name)?;
+        let (mut digest, mut image) = (digest.clone(), Arc::clone(image));
+
+        for _ in 0..MAX_NESTED_INDEXES {
+            if !image.blobs.is_empty() {
+                break;
+            }
             let child = [Some(&platform), None].into_iter().find_map(|wanted| {
-                image
-                    .children
-                    .iter()
-                    .find(|child| child.platform.as_ref() == wanted)
+                let mut children = image.children.iter();
+                children.find(|child| child.platform.as_ref() == wanted)
             });
-            digest = &child
-                .ok_or_else(|| {
-                    Rejection::new(
-                        Exception::ImageNotFoundException,
-                        format!("{NO_MANIFEST} {platform}"),
-                    )
-                })?
-                .digest;
-            state = self
-                .0
-                .pull_through(
-                    state,
-                    &ImageName {
-                        reference: digest.clone().into(),
-                        ..name.clone()
-                    },
-                )
-                .await?;
+            let missing = || {
+                let message = format!("{NO_MANIFEST} {platform}");
+                Rejection::new(Exception::ImageNotFoundException, message)
+            };
+            digest = child.ok_or_else(missing)?.digest.clone();
+
+            let child = ImageName {
+                reference: digest.clone().into(),
+                ..name.clone()
+            };
+            state = self.0.pull_through(state, &child).await?;
+            let contents = match state.deleted_repository(&name.repository) {
+                Some(remains) if is_deleted => remains,
+                Some(_) | None => state.repository(&name.repository)?,
+            };
+            image = Arc::clone(contents.image(&child.reference).map_err(by_name)?.1);
         }
         if !is_deleted {
-            Box::pin(self.0.check_may_start(&state, &name.repository, digest)).await?;
+            Box::pin(self.0.check_may_start(&state, &name.repository, &digest)).await?;
         }
-        Ok(Some(digest.clone()))
+        Ok(Some(digest))
     }
 
     /// Blobs are immutable, so a stale read is fine if it finds the blob.
@@ -263,6 +271,19 @@ impl ImageSources for AgentRegistryService {
         Ok(Response::new(OfferBlobResponse {}))
     }
 
+    async fn list_spare_images(
+        &self,
+        request: Request<ListSpareImagesRequest>,
+    ) -> Result<Response<SpareImages>, Status> {
+        let instance = self.caller(&request, &request.get_ref().container_instance_id)?;
+        let state = self.0.node.newest();
+        let hosts = state.container_instances.len() as u64;
+        Ok(Response::new(SpareImages {
+            images: spares::images(&state, &instance),
+            pause_ms: MIN_SPARE_PAUSE_MS.max(hosts * SPARE_PAUSE_MS_PER_HOST),
+        }))
+    }
+
     async fn report_prefetch(
         &self,
         request: Request<ReportPrefetchRequest>,
@@ -314,9 +335,10 @@ impl Blobs for AgentRegistryService {
         request: Request<ReadBlobRequest>,
     ) -> Result<Response<Self::ReadBlobStream>, Status> {
         let (digest, blob) = self.blob(&request.get_ref().digest).await?;
+        let offset = request.get_ref().offset.min(blob.size);
         let chunks = self
             .0
-            .read(&digest, &blob, 0..blob.size)
+            .read(&digest, &blob, offset..blob.size)
             .map_ok(|chunk| BlobChunk { data: chunk.into() });
         Ok(Response::new(
             chunks

@@ -1,5 +1,5 @@
-//! Chooses where a host downloads a blob. The first host gets it from the servers, and each host that has it serves two
-//! others at a time.
+//! Chooses where a host downloads a blob. The first host gets it from the servers. Each host passes it on to one other
+//! while it arrives, so the hosts form a chain in which every link runs at its full speed.
 //!
 //! This state is in one server's memory. Losing it in a failover only means that the servers send a blob again.
 
@@ -12,7 +12,6 @@ use parking_lot::Mutex;
 use roadstead_core::state::registry::Digest;
 use tokio::time::{Instant, sleep};
 
-const MAX_READERS_PER_HOST: usize = 2;
 const PEER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a host waits for a peer, plus one second per 4 MiB.
 const PEER_WAIT_TIMEOUT: Duration = Duration::from_secs(15);
@@ -85,21 +84,19 @@ impl Holders {
         may_wait: bool,
     ) -> Option<(Option<SocketAddr>, Token)> {
         self.hosts.retain(|at, _| !failed.contains(at));
-        let readers = |token: &Token| Arc::strong_count(token) - 1;
+        let is_busy = |token: &Token| Arc::strong_count(token) > 1;
         let mut others = self
             .hosts
             .iter()
             .filter(|(_, (host, _))| host.id != asker.id);
         if failed.len() < MAX_FAILURES {
-            let free = others
-                .clone()
-                .filter(|(_, (_, token))| readers(token) < MAX_READERS_PER_HOST);
+            let free = others.clone().filter(|(_, (_, token))| !is_busy(token));
             if let Some((at, (_, token))) =
-                free.min_by_key(|(_, (host, token))| (host.zone != asker.zone, readers(token)))
+                free.min_by_key(|(_, (host, _))| host.zone != asker.zone)
             {
                 return Some((Some(*at), Arc::clone(token)));
             }
-            if may_wait && (others.next().is_some() || readers(&self.servers) > 0) {
+            if may_wait && (others.next().is_some() || is_busy(&self.servers)) {
                 return None;
             }
         }
@@ -129,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn neighbours_of_the_same_zone_come_first_and_have_two_readers_each() {
+    fn neighbours_of_the_same_zone_come_first_and_have_one_reader_each() {
         let [far, near] = [1, 2].map(|port| SocketAddr::from(([10, 0, 0, 1], port)));
         let hosts = [
             (far, (host("a", "1"), Token::default())),
@@ -144,7 +141,7 @@ mod tests {
             .collect();
         assert_eq!(
             taken.iter().map(|(at, _)| at.unwrap()).collect::<Vec<_>>(),
-            [near, near, far, far]
+            [near, far]
         );
         assert_eq!(
             holders

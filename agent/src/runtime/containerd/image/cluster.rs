@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use futures_util::{FutureExt as _, TryStreamExt as _};
-use oci_spec::image::{Arch, Descriptor};
+use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
+use oci_spec::image::{Arch, Descriptor, ImageManifest};
 use roadstead_client::proto::agent::BlobSource;
 use roadstead_client::with_causes;
 use tracing::{debug, warn};
@@ -14,7 +14,7 @@ use super::super::content::MAX_DOCUMENT_SIZE;
 use super::fetch::Documents;
 use super::manifest::{self, Document};
 use super::{ImageError, ImageName, Images, Ready};
-use crate::runtime::cluster_registry::ClusterRegistry;
+use crate::runtime::cluster_registry::{ClusterRegistry, DownloadSlot};
 
 impl Images {
     /// Fetches an image from the cluster. Returns `None` if it must be pulled from its origin registry.
@@ -60,28 +60,11 @@ impl Images {
         let (digest, mut failed) = (layer.digest().as_ref(), Vec::new());
         // After a few peers have failed, the servers offer themselves as the source.
         loop {
-            let turn = cluster.locate(digest, layer.size(), &failed).await?;
-            let written = async {
-                // Another pull may have fetched this layer during the wait.
-                if self.client.has_blob(digest).await? {
-                    return Ok(());
-                }
-                let chunks = cluster.read(&turn.source, digest, layer.size()).await?;
-                self.client
-                    .write_blob(lease, layer, HashMap::new(), chunks.err_into())
-                    .await
-            };
-            match (Box::pin(written).await, &turn.source.neighbour) {
+            let slot = cluster.locate(digest, layer.size(), &failed).await?;
+            let written = Box::pin(self.download_layer(cluster, &slot, layer, lease)).await;
+            match (written, &slot.source.neighbour) {
                 (Ok(()), neighbour) => {
                     debug!(digest, neighbour, "fetched a layer");
-                    let client = self.client.clone();
-                    cluster
-                        .offer(
-                            turn,
-                            digest,
-                            Box::new(move |digest| client.read_blob(digest)),
-                        )
-                        .await;
                     return Ok(());
                 }
                 (Err(error), Some(neighbour)) if !error.is_absence() => {
@@ -97,6 +80,32 @@ impl Images {
             }
         }
     }
+
+    /// Stores a layer, and passes it on to neighbours meanwhile.
+    async fn download_layer(
+        &self,
+        cluster: &ClusterRegistry,
+        slot: &DownloadSlot,
+        layer: &Descriptor,
+        lease: &Lease,
+    ) -> Result<(), ImageError> {
+        let (digest, size) = (layer.digest().as_ref(), layer.size());
+        // Another pull may have fetched this layer during the wait for the slot.
+        if self.client.has_blob(digest).await? {
+            return Ok(());
+        }
+        let mut chunks = cluster.read(&slot.source, digest, size).await?;
+        let first = chunks.try_next().await?;
+
+        let client = self.client.clone();
+        let content = Box::new(move |digest| client.read_blob(digest));
+        // The relay outlives the commit, so that the layer is readable at every moment.
+        let mut relay = cluster.offer(slot, digest, size, content).await;
+        let chunks = relay.tee(stream::iter(first.map(Ok)).chain(chunks).boxed());
+        self.client
+            .write_blob(lease, layer, HashMap::new(), chunks.err_into())
+            .await
+    }
 }
 
 pub(super) async fn resolve(
@@ -108,20 +117,21 @@ pub(super) async fn resolve(
         .await?)
 }
 
-/// Returns an image's configuration, or `None` if the cluster does not serve the image.
-pub(super) async fn config(
+/// Returns an image's manifest and configuration, or `None` if the cluster does not serve the image.
+pub(super) async fn describe(
     cluster: &ClusterRegistry,
     name: &ImageName,
-) -> Result<Option<Vec<u8>>, ImageError> {
+) -> Result<Option<(Box<ImageManifest>, Vec<u8>)>, ImageError> {
     let Some(digest) = resolve(cluster, name).await? else {
         return Ok(None);
     };
-    match Document::parse(&digest, &document(cluster, &digest).await?)? {
-        Document::Manifest(manifest) => document(cluster, manifest.config().digest().as_ref())
-            .await
-            .map(Some),
-        Document::Index(_) => Err(ImageError::Platform(digest)),
-    }
+    let Document::Manifest(manifest) =
+        Document::parse(&digest, &document(cluster, &digest).await?)?
+    else {
+        return Err(ImageError::Platform(digest));
+    };
+    let config = document(cluster, manifest.config().digest().as_ref()).await?;
+    Ok(Some((manifest, config)))
 }
 
 async fn document(cluster: &ClusterRegistry, digest: &str) -> Result<Vec<u8>, ImageError> {

@@ -1,6 +1,6 @@
-//! Reads an image's configuration and digest without fetching its layers.
+//! Reads an image's configuration, size and digest without fetching its layers.
 
-use oci_spec::image::ImageConfiguration;
+use oci_spec::image::{Descriptor, ImageConfiguration, ImageManifest};
 use roadstead_client::proto::stream::TagStatus;
 use roadstead_client::with_causes;
 
@@ -16,18 +16,23 @@ impl Images {
         if let Some(local) = self.local(name).await? {
             return Ok(self.ready(&local.digest).await?.config.clone());
         }
-        let bytes = if let Some(bytes) = self.config_in_cluster(name).await? {
-            bytes
-        } else {
-            let registry = Registry::for_image(name, None, &self.registries).await?;
-            let resolved = self.resolve(name, &registry).await?;
-            self.fetch_config(name, &registry, &resolved.manifest)
-                .await?
-        };
+        let (_, bytes) = self.describe(name).await?;
         serde_json::from_slice(&bytes).map_err(|cause| ImageError::Document {
             document: format!("the configuration of {name}"),
             cause,
         })
+    }
+
+    /// Returns the total size of an image's layers, or `None` if this host needs no download to run it.
+    pub(crate) async fn download_size(&self, name: &str) -> Result<Option<u64>, ImageError> {
+        let name: ImageName = name.parse()?;
+        let tagged = self.local(&name.clone().by_tag()).await?;
+        if tagged.is_some_and(|image| image.imported) || self.local(&name).await?.is_some() {
+            return Ok(None);
+        }
+        let (manifest, _) = self.describe(&name).await?;
+        let sizes = manifest.layers().iter().map(Descriptor::size);
+        Ok(Some(sizes.fold(0, u64::saturating_add)))
     }
 
     /// Returns the digest that a pull would get now. An unchanged tag costs only a HEAD request, which registries do not limit.
@@ -73,16 +78,28 @@ impl Images {
         }
     }
 
-    async fn config_in_cluster(&self, name: &ImageName) -> Result<Option<Vec<u8>>, ImageError> {
-        match &self.cluster {
+    /// Fetches an image's manifest and configuration.
+    async fn describe(
+        &self,
+        name: &ImageName,
+    ) -> Result<(Box<ImageManifest>, Vec<u8>), ImageError> {
+        let in_cluster = match &self.cluster {
             Some(own) if name.has_registry() && own.has_address(name.registry()).await => {
-                cluster::config(own, name).await
+                cluster::describe(own, name).await?
             }
             // As in a pull, the upstream registry is the fallback for a cache.
             Some(cache) if cache.caches(name.registry()) => {
-                Ok(cluster::config(cache, name).await.unwrap_or_default())
+                cluster::describe(cache, name).await.unwrap_or_default()
             }
-            Some(_) | None => Ok(None),
+            Some(_) | None => None,
+        };
+        if let Some(documents) = in_cluster {
+            return Ok(documents);
         }
+
+        let registry = Registry::for_image(name, None, &self.registries).await?;
+        let manifest = self.resolve(name, &registry).await?.manifest;
+        let config = self.fetch_config(name, &registry, &manifest).await?;
+        Ok((manifest, config))
     }
 }

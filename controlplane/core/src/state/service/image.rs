@@ -7,9 +7,10 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::Service;
+use super::{Deployment, Service};
 use crate::id::{ClusterName, TaskDefinitionId};
 use crate::state::ClusterState;
+use crate::state::container_instance::ContainerInstance;
 use crate::state::task::Task;
 use crate::state::task_definition::ContainerDefinition;
 
@@ -90,22 +91,33 @@ impl ClusterState {
     /// Returns the image that a container of `task` runs: by digest once its deployment has one.
     #[must_use]
     pub fn image_for(&self, task: &Task, container: &ContainerDefinition) -> String {
-        let resolved = || {
-            let instance = self.container_instances.get(&task.container_instance)?;
-            let deployment = self.service_of(task)?.deployment_of(task)?;
-            let architecture = instance.attribute(ARCHITECTURE);
-            deployment.images.iter().find(|image| {
-                image.container == container.name && image.architecture.as_deref() == architecture
-            })
-        };
-        if container.advanced.version_consistency == Some(false) {
-            return container.image.clone();
+        let instance = self.container_instances.get(&task.container_instance);
+        let deployment = self
+            .service_of(task)
+            .and_then(|own| own.deployment_of(task));
+        match deployment.zip(instance) {
+            Some((deployment, instance)) => deployment.image_on(instance, container),
+            None => container.image.clone(),
         }
-        match resolved() {
-            Some(image) if !container.image.contains('@') => {
-                format!("{}@{}", container.image, image.digest)
-            }
-            Some(_) | None => container.image.clone(),
+    }
+}
+
+impl Deployment {
+    /// Returns the image that a container runs on an instance: by digest once the deployment has one for its architecture.
+    pub(crate) fn image_on(
+        &self,
+        instance: &ContainerInstance,
+        container: &ContainerDefinition,
+    ) -> String {
+        let is_pinned =
+            container.advanced.version_consistency != Some(false) && !container.image.contains('@');
+        let architecture = instance.attribute(ARCHITECTURE);
+        let resolved = self.images.iter().find(|image| {
+            image.container == container.name && image.architecture.as_deref() == architecture
+        });
+        match resolved.filter(|_| is_pinned) {
+            Some(image) => format!("{}@{}", container.image, image.digest),
+            None => container.image.clone(),
         }
     }
 }
