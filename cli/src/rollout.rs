@@ -27,6 +27,11 @@ pub(crate) struct Follow {
     /// Do not wait for the rollout to finish.
     #[arg(long)]
     no_wait: bool,
+    /// Also wait until the old tasks have stopped.
+    ///
+    /// By default, the command returns when the new tasks have taken over, and the old ones stop in the background.
+    #[arg(long, conflicts_with = "no_wait")]
+    wait_for_old_tasks: bool,
     /// Fail if the rollout makes no progress for this long [default: 10m].
     ///
     /// Progress means that a new task becomes healthy or an old task stops.
@@ -76,7 +81,10 @@ impl Follow {
     /// # Errors
     /// Fails if `--progress-timeout` is not a valid duration.
     pub(crate) fn watch(&self) -> Result<Option<Watch>, ConfigError> {
-        let watch = Watch::new(self.progress_timeout.as_deref(), self.verbose)?;
+        let watch = Watch {
+            awaits_old_tasks: self.wait_for_old_tasks,
+            ..Watch::new(self.progress_timeout.as_deref(), self.verbose)?
+        };
         Ok((!self.no_wait).then_some(watch))
     }
 }
@@ -115,13 +123,16 @@ pub(crate) struct Watch {
     verbose: bool,
     /// A quick and successful rollout leaves only one line.
     is_brief: bool,
+    awaits_old_tasks: bool,
 }
 
 impl Watch {
-    pub(crate) const DEFAULT: Self = Self {
+    /// After the rotation of a secret, the user may revoke the value that the old tasks have.
+    pub(crate) const ROTATION: Self = Self {
         progress_timeout_ms: None,
         verbose: false,
         is_brief: false,
+        awaits_old_tasks: true,
     };
 
     pub(crate) fn brief(self, is_brief: bool) -> Self {
@@ -137,6 +148,7 @@ impl Watch {
                 .map(|timeout| timeout.as_millis().try_into().unwrap_or(i64::MAX)),
             verbose,
             is_brief: false,
+            awaits_old_tasks: false,
         })
     }
 }
@@ -243,13 +255,7 @@ pub(crate) async fn watch_until(
         )),
     };
     let mut receipt = Receipt::nothing(rollout, None);
-    let watch = watch::until_the_end(
-        connection,
-        rollout,
-        options.progress_timeout_ms,
-        &mut display,
-        &mut receipt,
-    );
+    let watch = watch::until_the_end(connection, rollout, options, &mut display, &mut receipt);
     let outcome = tokio::select! {
         outcome = watch => outcome,
         () = stop => Ok(()),

@@ -43,6 +43,9 @@ pub(crate) struct Receipt {
     /// What was cut or killed, each with the setting that avoids it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
+    /// The old tasks have not stopped yet, so the counts are not final.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    retiring: bool,
 }
 
 impl Receipt {
@@ -74,6 +77,7 @@ impl Receipt {
             comparison: progress::comparison(view, &rollout.deployment).cloned(),
             urls: view.urls.clone(),
             warnings: counted.warnings,
+            retiring: view.verdict() == "RETIRING",
             replaced_by: service
                 .and_then(|service| progress::successor(service, &rollout.deployment))
                 .and_then(|next| next.id.clone()),
@@ -122,9 +126,14 @@ impl Receipt {
             0 => String::new(),
             served => format!("; served {served}, failed 0"),
         };
+        let background = if self.retiring {
+            "; the old tasks stop in the background"
+        } else {
+            ""
+        };
         (is_clean && self.rollout_state.as_deref() == Some("COMPLETED")).then(|| {
             format!(
-                "{} is at {} after {seconds:.1} s{requests}",
+                "{} is at {} after {seconds:.1} s{requests}{background}",
                 rollout.service, rollout.task_definition
             )
         })
@@ -135,6 +144,9 @@ impl Receipt {
         let mut text = self.result(rollout);
         for warning in &self.warnings {
             text.push_str(&format!("\n  warning: {}", output::terminal::line(warning)));
+        }
+        if self.retiring {
+            text.push_str("\n  the old tasks stop in the background");
         }
         if self.rollout_state.as_deref() == Some("COMPLETED") {
             for url in &self.urls {

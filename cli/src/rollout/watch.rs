@@ -11,11 +11,11 @@ use roadstead_client::proto::console::console_client::ConsoleClient;
 use roadstead_client::proto::console::{ServiceView, WatchServiceRequest};
 use tonic::{Status, Streaming};
 
-use super::Rollout;
 use super::lines::{self, Lines};
 use super::live::Screen;
 use super::progress;
 use super::receipt::Receipt;
+use super::{Rollout, Watch};
 use crate::stream::task_log;
 
 /// How long the control plane may be unreachable before the watch gives up. The rollout does not depend on the watch.
@@ -50,12 +50,12 @@ enum End {
 pub(crate) async fn until_the_end(
     connection: &Connection,
     rollout: &Rollout,
-    progress_timeout_ms: Option<i64>,
+    options: Watch,
     display: &mut Display,
     receipt: &mut Receipt,
 ) -> Result<(), Error> {
     tokio::select! {
-        outcome = watch(connection, rollout, progress_timeout_ms, display, receipt) => outcome,
+        outcome = watch(connection, rollout, options, display, receipt) => outcome,
         interrupted = tokio::signal::ctrl_c() => {
             interrupted.map_err(anyhow::Error::from)?;
             Err(Error::Interrupted(format!(
@@ -69,7 +69,7 @@ pub(crate) async fn until_the_end(
 async fn watch(
     connection: &Connection,
     rollout: &Rollout,
-    progress_timeout_ms: Option<i64>,
+    options: Watch,
     display: &mut Display,
     receipt: &mut Receipt,
 ) -> Result<(), Error> {
@@ -78,7 +78,7 @@ async fn watch(
     let mut lost: Option<Instant> = None;
     let mut is_redirected = false;
     loop {
-        let status = match open(connection, rollout, progress_timeout_ms).await {
+        let status = match open(connection, rollout, options.progress_timeout_ms).await {
             Ok((first, stream)) => {
                 is_redirected = false;
                 if lost.take().is_some() {
@@ -92,6 +92,7 @@ async fn watch(
                 let watched = WatchState {
                     connection,
                     rollout,
+                    options,
                     display,
                     receipt,
                     began,
@@ -165,6 +166,7 @@ async fn open(
 struct WatchState<'a> {
     connection: &'a Connection,
     rollout: &'a Rollout,
+    options: Watch,
     display: &'a mut Display,
     receipt: &'a mut Receipt,
     began: Instant,
@@ -182,7 +184,7 @@ impl WatchState<'_> {
         loop {
             self.receipt.update(rollout, &view);
             self.display.view(rollout, &view, self.began.elapsed())?;
-            if let Some(outcome) = outcome(rollout, &view) {
+            if let Some(outcome) = outcome(rollout, &view, self.options) {
                 return outcome.map(|()| End::Completed);
             }
             if !has_shown_crash && view.crashed_task.is_some() && view.crashed_task != crashed_task
@@ -215,7 +217,7 @@ impl WatchState<'_> {
 }
 
 /// Returns `None` until the verdict is in.
-fn outcome(rollout: &Rollout, view: &ServiceView) -> Option<Result<(), Error>> {
+fn outcome(rollout: &Rollout, view: &ServiceView, options: Watch) -> Option<Result<(), Error>> {
     let described = view.service.as_ref()?;
     // The leader may still be of the last release during an upgrade.
     let own = progress::find(described, &rollout.deployment);
@@ -231,6 +233,7 @@ fn outcome(rollout: &Rollout, view: &ServiceView) -> Option<Result<(), Error>> {
     let reason = reason.trim_end_matches('.');
     match state {
         "SUCCEEDED" | "COMPLETED" => Some(Ok(())),
+        "RETIRING" if !options.awaits_old_tasks => Some(Ok(())),
         "FAILED" if progress::rolled_back(view, &rollout.deployment).is_some() => {
             let next = progress::short(described.task_definition.as_deref());
             let reason = format!("{reason}; the service continues with {next}");

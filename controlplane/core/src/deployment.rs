@@ -20,6 +20,7 @@ pub mod analysis;
 pub mod crashes;
 mod daemon;
 pub mod evidence;
+pub(crate) mod handover;
 mod incumbent;
 pub mod losses;
 mod pass;
@@ -119,11 +120,15 @@ pub fn advance(
     let old_side = sides::old_side(state, service);
     let old = old_side.as_ref().map(|side| Pass::new(state, side, now));
     let mut pass = Pass::new(state, service, now);
-    let evidence = service
-        .deployment_in_progress()
-        .map(|deployment| outside.evidence(deployment))
-        .unwrap_or_default();
+    let evidence = if service.deployment_in_progress().is_some() || service.is_retiring() {
+        outside.evidence(service.primary())
+    } else {
+        Evidence::default()
+    };
     let hold = waits::hold(state, service, &evidence, now);
+    let handover = handover::complete_at(&pass, hold);
+    let has_taken_over = handover.is_some_and(|at| !now.awaits(at, handover::WITHDRAWAL_TIME));
+    pass.until = pass.until.into_iter().chain(handover).min();
     if let Some(wait) = hold {
         pass.extend_trial();
         pass.defers_stops |= wait == waits::Wait::Baseline;
@@ -165,7 +170,7 @@ pub fn advance(
         commands.extend(steps::next(state, service, now, outside));
     }
     if commands.is_empty() {
-        commands.extend(conclude(state, &pass, outside));
+        commands.extend(conclude(&pass, has_taken_over, outside));
     }
     let rest = if commands.is_empty() && !awaits_room {
         old.iter().map(Pass::rest).fold(pass.rest(), Rest::min)
@@ -231,8 +236,8 @@ fn stop(reason: String, tasks: Vec<TaskId>, at: Timestamp) -> Command {
 }
 
 /// Returns the status transition, if any, for a service with nothing left to start or stop.
-fn conclude(state: &ClusterState, pass: &Pass<'_>, outside: &impl PassInputs) -> Option<Command> {
-    let service = pass.service;
+fn conclude(pass: &Pass<'_>, has_taken_over: bool, outside: &impl PassInputs) -> Option<Command> {
+    let (state, service) = (pass.state, pass.service);
     let id: ServiceId = service.id.clone();
     if service.status == ServiceStatus::Draining {
         let gone = state
@@ -243,16 +248,22 @@ fn conclude(state: &ClusterState, pass: &Pass<'_>, outside: &impl PassInputs) ->
             at: pass.now,
         });
     }
-    if let Some(deployment) = service.deployment_in_progress() {
-        let progress = &deployment.progress;
+    let primary = service.primary();
+    let complete = || Command::CompleteDeployment {
+        service: id.clone(),
+        deployment: primary.id,
+        counts: outside.counts(primary.id),
+        at: pass.now,
+    };
+    if service.deployment_in_progress().is_some() {
+        let progress = &primary.progress;
         let waits = progress.paused || progress.activity().is_some() || pass.on_trial;
-        let is_done = !waits && (pass.settled() || pass.succeeds_early());
-        return is_done.then(|| Command::CompleteDeployment {
-            service: id,
-            deployment: deployment.id,
-            counts: outside.counts(deployment.id),
-            at: pass.now,
-        });
+        let is_done = has_taken_over || !waits && (pass.settled() || pass.succeeds_early());
+        return is_done.then(complete);
+    }
+    // The command comes a second time, with the final counts.
+    if service.is_retiring() {
+        return (!state.has_old_tasks_to_stop(service)).then(complete);
     }
     (pass.settled() && !service.steady).then_some(Command::ReportSteadyState {
         service: id,

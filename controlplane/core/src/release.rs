@@ -20,6 +20,7 @@ use std::fmt;
 use std::ops::Range;
 
 use crate::deployment::evidence::Evidence;
+use crate::deployment::waits;
 use crate::id::{TaskDefinitionId, TaskId};
 use crate::state::release::{Cause, Failure, Kind, Progress, Release, Status, Step, Verb};
 use crate::state::service::ServiceStatus;
@@ -91,7 +92,10 @@ pub fn next(state: &ClusterState, release: &Release, witness: Witness<'_>, now: 
         }
         match judge(state, release, name, witness, now) {
             Verdict::Succeeded => continue,
-            Verdict::Running | Verdict::Waiting(_) => pending.push(name.clone()),
+            Verdict::Retiring(_) if !needs_retirement(state, release, name) => continue,
+            Verdict::Running | Verdict::Waiting(_) | Verdict::Retiring(_) => {
+                pending.push(name.clone());
+            }
             Verdict::Failed(failure) if rolls_back(state, release, &failure) => {
                 return Next::RollBack(failure);
             }
@@ -102,20 +106,19 @@ pub fn next(state: &ClusterState, release: &Release, witness: Witness<'_>, now: 
     match step {
         _ if is_blocked && pending.is_empty() => Next::Record(Progress::End(failures)),
         _ if is_blocked => Next::Wait(Wait::Deployments(pending)),
-        Some(step) => obstacle(state, release, step)
+        Some(step) => obstacle(state, release, step, now)
             .map(Next::Wait)
             .or_else(|| job::stop_writers(state, release, step))
             .unwrap_or_else(|| Next::Apply(next_write(release))),
-        None if release.next < release.steps.len() => {
-            Next::Apply(release.next..release.steps.len())
-        }
+        None if release.next < release.steps.len() => await_retirement(state, release, now)
+            .map_or(Next::Apply(release.next..release.steps.len()), Next::Wait),
         // The next release may create these services again.
         None => {
             let mut deleted = release
                 .steps
                 .iter()
                 .filter(|step| step.verb == Verb::Delete);
-            let draining = deleted.find_map(|step| obstacle(state, release, step));
+            let draining = deleted.find_map(|step| obstacle(state, release, step, now));
             draining.map_or(Next::Record(Progress::End(Vec::new())), Next::Wait)
         }
     }
@@ -135,6 +138,18 @@ fn judge(
         progress_timeout: Some(release.progress_timeout),
     };
     verdict::judge(state, change, witness, now)
+}
+
+/// Returns whether the release's next action would take something from a service's old tasks: a removed service, a restriction, or the
+/// route to their target group.
+fn needs_retirement(state: &ClusterState, release: &Release, name: &str) -> bool {
+    match release.steps.get(release.next) {
+        Some(step) => step.is_final,
+        None => {
+            let service = state.services.get(&release.id.service(name));
+            service.is_some_and(|service| !service.primary().terms.moved_routes.is_empty())
+        }
+    }
 }
 
 /// A target group's new health check is part of the revision, so it is written together with its service.
@@ -175,7 +190,10 @@ pub fn unfinished_services<'a>(
     let steps = release.pending_services();
     let deploying = release.services.iter().filter(|(name, member)| {
         member.deployment.is_some()
-            && judge(state, release, name, &|_| Evidence::default(), now) != Verdict::Succeeded
+            && !matches!(
+                judge(state, release, name, &|_| Evidence::default(), now),
+                Verdict::Succeeded | Verdict::Retiring(_)
+            )
     });
     steps
         .map(|step| step.name.as_str())
@@ -198,13 +216,26 @@ fn rolls_back(state: &ClusterState, release: &Release, failure: &Failure) -> boo
     is_wanted && release.status == Status::Running && release.baseline.is_some()
 }
 
-fn obstacle(state: &ClusterState, release: &Release, step: &Step) -> Option<Wait> {
+fn obstacle(state: &ClusterState, release: &Release, step: &Step, now: Timestamp) -> Option<Wait> {
     if step.kind == Kind::Job {
-        return state
-            .awaited_job(release)
-            .map(|task| job::wait(state, task, false));
+        let earlier = state.awaited_job(release);
+        return earlier
+            .map(|task| job::wait(state, task, false))
+            .or_else(|| await_retirement(state, release, now));
     }
     let service = state.services.get(&release.id.service(&step.name))?;
     (step.kind == Kind::Service && service.status == ServiceStatus::Draining)
         .then(|| Wait::Stop(step.name.clone()))
+}
+
+/// Waits for the tasks that an earlier release has replaced. They may still use an older schema, or a service that this release removes.
+fn await_retirement(state: &ClusterState, release: &Release, now: Timestamp) -> Option<Wait> {
+    let is_stopping = |name: &&String| {
+        let service = state.services.get(&release.id.service(name));
+        service.is_some_and(|service| {
+            service.is_retiring() && waits::is_stopping_old_tasks(state, service, now)
+        })
+    };
+    let name = release.services.keys().find(is_stopping)?;
+    Some(Wait::Stop(name.clone()))
 }

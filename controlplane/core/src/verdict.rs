@@ -24,6 +24,8 @@ pub enum Verdict {
     Running,
     /// Its tasks are not the reason for which it has not ended.
     Waiting(Wait),
+    /// It has succeeded, but its old tasks have not stopped yet.
+    Retiring(Wait),
     Succeeded,
     Failed(release::Failure),
 }
@@ -121,6 +123,8 @@ pub fn judge(
         )
     } else if change.deployment.is_some() && crashes::may_repeat(state, service, now) {
         Verdict::Waiting(Wait::Crashes)
+    } else if service.is_retiring() && !waits::is_retirement_overdue(state, service, now) {
+        Verdict::Retiring(waits::current(state, service, &evidence, now).unwrap_or(Wait::Stopping))
     } else {
         Verdict::Succeeded
     }

@@ -151,7 +151,10 @@ fn of_deployment(
             failure.name,
             failure.reason.trim_end_matches('.')
         )),
-        Verdict::Waiting(wait) => Readiness::Pending(Some(format!("It waits for {wait}."))),
+        // As in AWS, the clean-up must not delete what the old tasks use.
+        Verdict::Waiting(wait) | Verdict::Retiring(wait) => {
+            Readiness::Pending(Some(format!("It waits for {wait}.")))
+        }
         Verdict::Running => {
             let row = health::service(world.state, service, Traffic::default(), world.now);
             let cause = row

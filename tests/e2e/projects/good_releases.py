@@ -52,7 +52,7 @@ with (
     requests(lambda: version("8001")) as stop_first,
     ThreadPoolExecutor() as executor,
 ):
-    slow_request, release = executor.submit(upload), executor.submit(ctl, "up")
+    slow_request, release = executor.submit(upload), executor.submit(ctl, "up --wait-for-old-tasks")
     try:
         # Twenty requests have been forwarded, so the old task has been stopping for two seconds.
         eventually(lambda: by_address.count("v2") > 20, seconds=120)

@@ -188,7 +188,8 @@ fn releases(testbed: &Testbed) -> Attempt<BTreeMap<String, Option<u32>>> {
         &json!({"services": names}),
     )?;
     let release = |service: &Value| {
-        if items(&service["deployments"]).len() > 1 {
+        let deployments = items(&service["deployments"]);
+        if deployments.len() > 1 && deployments[0]["rolloutState"] != "COMPLETED" {
             return Err(Failure::unknown("a rollout is in progress"));
         }
         let definition = aws(

@@ -192,8 +192,26 @@ impl ClusterState {
         for id in expired {
             self.releases.remove(&id);
         }
-        self.releases.insert(id.clone(), Arc::new(release));
-        Ok(vec![Event::ReleaseChanged(id)])
+
+        // A migration or a removal need only be compatible with the previous release, and not with the one before it.
+        let mut events = vec![Event::ReleaseChanged(id.clone())];
+        if release
+            .steps
+            .iter()
+            .any(|step| step.kind == Kind::Job || step.is_final)
+        {
+            for service in release.services.keys().map(|name| id.service(name)) {
+                if let Some(found) = self.services.get(&service) {
+                    events.extend(self.stop_retiring_tasks(
+                        &service,
+                        self.retiring_tasks(found),
+                        at,
+                    ));
+                }
+            }
+        }
+        self.releases.insert(id, Arc::new(release));
+        Ok(events)
     }
 
     fn advance_release(&mut self, release: &mut Release, progress: Progress, at: Timestamp) {

@@ -2,6 +2,7 @@
 
 mod architecture;
 mod change;
+mod completion;
 mod daemon;
 mod dormancy;
 mod events;

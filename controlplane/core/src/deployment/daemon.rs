@@ -348,7 +348,7 @@ impl DaemonPass<'_, '_> {
         }));
         commands.extend(steps::next(self.pass.state, service, at, outside));
         if commands.is_empty() && !self.waits {
-            commands.extend(conclude(self.pass.state, self.pass, outside));
+            commands.extend(conclude(self.pass, false, outside));
         }
         let rest = if commands.is_empty() {
             self.rest

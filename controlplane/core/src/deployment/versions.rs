@@ -51,6 +51,12 @@ pub fn splits(state: &ClusterState) -> impl Iterator<Item = (&TargetGroupName, S
     })
 }
 
+/// Returns whether the load balancers send every client that has no open page to the new version.
+pub(super) fn steers_all_clients(state: &ClusterState, service: &Service) -> bool {
+    let mut groups = service.all_target_groups().into_iter();
+    groups.all(|group| split(state, service, group).is_some_and(|split| split.steers_all_clients))
+}
+
 fn split<'a>(
     state: &ClusterState,
     service: &'a Service,

@@ -1,4 +1,4 @@
-//! The reasons for which a deployment with healthy tasks does not end yet. Each wait is bounded, and counts as progress.
+//! The reasons for which a deployment with healthy tasks does not end yet, or keeps its old tasks. Each wait is bounded, and counts as progress.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -60,14 +60,33 @@ pub fn current(
     evidence: &Evidence,
     now: Timestamp,
 ) -> Option<Wait> {
-    service.deployment_in_progress()?;
-    let mut old = state
-        .live_tasks_of(&service.id)
-        .filter(|task| !service.is_primary(task));
-    hold(state, service, evidence, now).or_else(|| {
-        old.any(|task| stopping::is_within_grace(state, service, task, now))
-            .then_some(Wait::Stopping)
+    if service.deployment_in_progress().is_none() && !service.is_retiring() {
+        return None;
+    }
+    hold(state, service, evidence, now)
+        .or_else(|| is_stopping_old_tasks(state, service, now).then_some(Wait::Stopping))
+}
+
+/// Returns whether an old task is stopping, and still has time for that.
+pub(crate) fn is_stopping_old_tasks(
+    state: &ClusterState,
+    service: &Service,
+    now: Timestamp,
+) -> bool {
+    state.live_tasks_of(&service.id).any(|task| {
+        !service.is_primary(task) && stopping::is_within_grace(state, service, task, now)
     })
+}
+
+/// Returns whether the old tasks of a completed deployment should have stopped long ago.
+pub(crate) fn is_retirement_overdue(
+    state: &ClusterState,
+    service: &Service,
+    now: Timestamp,
+) -> bool {
+    service.is_retiring()
+        && now.distance(service.primary().updated_at) > PROGRESS_TIMEOUT
+        && !is_stopping_old_tasks(state, service, now)
 }
 
 /// Returns why the new tasks may not replace the old ones yet.
@@ -77,6 +96,9 @@ pub(super) fn hold(
     evidence: &Evidence,
     now: Timestamp,
 ) -> Option<Wait> {
+    if service.is_retiring() {
+        return open_pages(state, service, evidence, now);
+    }
     service
         .deployment_in_progress()
         .filter(|_| service.deployments.len() > 1)?;
@@ -96,18 +118,25 @@ pub(super) fn hold(
         return Some(Wait::Errors);
     }
 
-    let trial = &evidence.trial;
-    if !has_old_tasks(state, service) {
-        return trial
-            .untried_since()
-            .filter(|at| now.distance(*at) < FIRST_REQUEST_WAIT)
-            .map(|_| Wait::FirstRequests);
+    if has_old_tasks(state, service) {
+        return open_pages(state, service, evidence, now);
+    }
+    let untried_since = evidence.trial.untried_since()?;
+    (now.distance(untried_since) < FIRST_REQUEST_WAIT).then_some(Wait::FirstRequests)
+}
+
+fn open_pages(
+    state: &ClusterState,
+    service: &Service,
+    evidence: &Evidence,
+    now: Timestamp,
+) -> Option<Wait> {
+    let last_script = evidence.trial.last_old_script?;
+    if now.distance(last_script) >= OPEN_PAGE_WAIT || !has_old_tasks(state, service) {
+        return None;
     }
 
     // Until the new tasks have all clients, some old ones remain anyway.
-    trial
-        .last_old_script
-        .filter(|at| now.distance(*at) < OPEN_PAGE_WAIT)?;
     let ready = Vec::from_iter(
         healthy(state, service, true).filter_map(|task| task.healthy_since.or(task.running_since)),
     );

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::cause::{Cause, fingerprint};
 use super::{Health, Kind, RECENT, Row, Traffic, sentence, task};
 use crate::advice::Step;
-use crate::deployment::crashes;
+use crate::deployment::{crashes, losses};
 use crate::fitness::{first_start, passes_checks};
 use crate::id::subject::Subject;
 use crate::network::names;
@@ -121,6 +121,12 @@ pub fn row(
         text.push_str(
             " It is not replaced, because this first start may be initializing its data.",
         );
+    }
+
+    for loss in losses::after_verdict(state, service, RECENT, now) {
+        let text = format!("After the deployment of {}, {loss}.", spec.task_definition);
+        causes.push((Cause::Warning(fingerprint(&loss)), text.clone()));
+        warnings.push(text);
     }
 
     let errors = error_percent(traffic);

@@ -31,7 +31,17 @@ pub fn named_tasks<'a>(
     let is_control = service
         .deployment_in_progress()
         .is_some_and(|deployment| deployment.withheld == Some(Withheld::Control));
-    let share = if is_control { Some(0) } else { share };
+    let has_taken_over = service.is_retiring()
+        && state
+            .live_tasks_of(&service.id)
+            .any(|task| service.is_primary(task) && passes_checks(state, service, task));
+    let share = if is_control {
+        Some(0)
+    } else if has_taken_over {
+        Some(ALL_TRAFFIC)
+    } else {
+        share
+    };
     let tasks = state
         .live_tasks_of(&service.id)
         .map(AsRef::as_ref)

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use roadstead_core::deployment::evidence::Evidence;
 use roadstead_core::deployment::{self, PassInputs, Queue, Resting};
 use roadstead_core::id::{
     ClusterName, ContainerInstanceId, DeploymentId, Family, ServiceId, ServiceName,
@@ -13,7 +14,7 @@ use roadstead_core::scheduler::Scratch;
 use roadstead_core::state::container_instance::InstanceRegistration;
 use roadstead_core::state::placement::{Constraint, default_strategy};
 use roadstead_core::state::service::{
-    Counts, DeploymentConfiguration, ServiceSettings, ServiceSpec,
+    Counts, Deployment, DeploymentConfiguration, ServiceSettings, ServiceSpec,
 };
 use roadstead_core::state::task::{HealthStatus, LastStatus, TaskStateChange, TaskTimes};
 use roadstead_core::state::task_definition::NewTaskDefinition;
@@ -50,7 +51,7 @@ impl Fleet {
             state: ClusterState::default(),
             now: Timestamp(0),
             resting: Resting::default(),
-            ids: Ids(1 << 32),
+            ids: Ids(1 << 32, Evidence::default()),
         };
         fleet.apply(Command::CreateCluster { cluster: cluster() });
         for host in hosts {
@@ -228,7 +229,8 @@ impl Fleet {
     }
 }
 
-pub(crate) struct Ids(u64);
+/// The last ID, and what the leader has observed of every deployment.
+pub(crate) struct Ids(u64, pub(crate) Evidence);
 
 impl PassInputs for Ids {
     /// Scatters IDs like real ones. Sequential IDs would be adjacent in every map.
@@ -247,5 +249,9 @@ impl PassInputs for Ids {
 
     fn counts(&self, _: DeploymentId) -> Counts {
         Counts::default()
+    }
+
+    fn evidence(&self, _: &Deployment) -> Evidence {
+        self.1.clone()
     }
 }

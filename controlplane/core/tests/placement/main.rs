@@ -24,6 +24,7 @@ mod queue;
 mod rebalancing;
 mod releases;
 mod replicas;
+mod retiring;
 mod running;
 mod scale_in;
 mod scale_out;

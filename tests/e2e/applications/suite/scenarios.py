@@ -106,6 +106,7 @@ class Scenarios:
             exit_code=process.returncode,
             output=process.stdout,
             events=[event["message"] for event in reversed(after["events"]) if event not in before["events"]],
+            status=ctl("status", code=None),
             revision_changed=after["taskDefinition"] != before["taskDefinition"],
             started=started,
             settled=settled,

@@ -41,6 +41,8 @@ class Result:
     output: str
     # The service's events during the scenario.
     events: list[str]
+    # The output of `ctl status` afterwards. It has the losses of the old tasks that stopped after the command.
+    status: str
     revision_changed: bool
     # When the command started, and when the last replaced task had stopped.
     started: float
@@ -130,7 +132,7 @@ class Result:
 
     def report(self):
         """Returns the lines that inform the user. A drain and a scale-in have no receipt, so their service events also count."""
-        return self.output.splitlines() + ([] if self.revision_changed else self.events)
+        return self.output.splitlines() + (self.status.splitlines() if self.revision_changed else self.events)
 
     def columns(self):
         """Returns the values of COLUMNS, from `result` on."""

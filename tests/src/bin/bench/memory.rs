@@ -118,20 +118,26 @@ async fn at_rest(data: &str) -> anyhow::Result<Figures> {
     ])
 }
 
-/// Measures a server whose agents have nothing to do.
-pub(crate) async fn with_agents(count: usize) -> anyhow::Result<()> {
-    const MEASURED: Duration = Duration::from_secs(60);
-    let mut cluster = Cluster::control_plane_alone().await?;
-    let server = i32::try_from(cluster.role(Role::Server)?.pid()?)?;
-    let agents = Agents::connect(&[cluster.socket()], count, 1).await?;
-    let worked = cpu(server)?;
-    tokio::time::sleep(MEASURED).await;
-    let percent = (cpu(server)? - worked).as_secs_f64() / MEASURED.as_secs_f64() * 100.0;
-    println!("\n| a server at rest with {count} agents | |\n|---|---|");
-    println!("| CPU | {percent:.2} % of a core |");
-    println!("| memory, RSS | {:.1} MiB |", mebibytes(resident(server)?));
-    let own = mebibytes(anonymous(server)?);
-    println!("| of that, not the program's file | {own:.1} MiB |");
-    drop(agents);
-    cluster.finish().await
+async fn wait_for_running(client: &Client, service: &str, count: i32) -> anyhow::Result<()> {
+    let request = WatchServiceRequest {
+        service: Some(service.to_owned()),
+        ..WatchServiceRequest::default()
+    };
+    let mut views = client
+        .console()
+        .await?
+        .watch_service(request)
+        .await?
+        .into_inner();
+    let all_run = async {
+        while let Some(view) = views.message().await? {
+            if view.service.and_then(|service| service.running_count) == Some(count) {
+                return anyhow::Ok(());
+            }
+        }
+        anyhow::bail!("the view of the service ended")
+    };
+    tokio::time::timeout(START_DEADLINE, all_run)
+        .await
+        .context("the tasks did not all run in time")?
 }

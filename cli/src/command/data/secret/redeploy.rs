@@ -73,7 +73,7 @@ pub(super) async fn follow(
         eprintln!("no service in this cluster uses secret {name}");
     }
     for service in started {
-        Box::pin(rollout::follow_first(connection, service, Watch::DEFAULT))
+        Box::pin(rollout::follow_first(connection, service, Watch::ROTATION))
             .await
             .inspect_err(|_| {
                 eprintln!("`ctl secret rollback {name} --redeploy` restores the previous value");

@@ -229,7 +229,7 @@ pub(crate) async fn release_secret(
         .for_each(|update| eprintln!("redeploying service {}", update.service()));
     let mut follower = Follower {
         connection,
-        watch: Some(Watch::DEFAULT),
+        watch: Some(Watch::ROTATION),
         rollouts: Vec::new(),
     };
     if let Some(release) = &mut submitted.release {

@@ -33,7 +33,8 @@ pub(super) fn announce_gap(service: &Service) {
         .deployment_configuration
         .as_ref()
         .is_some_and(|configuration| configuration.minimum_healthy_percent == Some(0));
-    if stops_first && service.desired_count() == 1 && service.deployments.len() > 1 {
+    let replaces = matches!(&service.deployments[..], [primary, _, ..] if primary.rollout_state() != "COMPLETED");
+    if stops_first && service.desired_count() == 1 && replaces {
         eprintln!(
             "warning: {} is unavailable during its deployment, because its old tasks stop first",
             service.service_name()

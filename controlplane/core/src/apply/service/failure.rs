@@ -167,11 +167,14 @@ impl ClusterState {
                 of.deployment = rollback;
             }
         }
-        // With no tasks left, it cannot serve as a comparison baseline or a rollback target.
+        // With no tasks left, it cannot serve as a comparison baseline or a rollback target. Neither may one that it has retired.
         self.with_service(id, |service| {
-            service
-                .deployments
-                .retain(|deployment| deployment.id != from);
+            let mut is_older = false;
+            service.deployments.retain(|deployment| {
+                let is_retired = is_older && deployment.rollout_state == RolloutState::Completed;
+                is_older |= deployment.id == from;
+                deployment.id != from && !is_retired
+            });
         });
     }
 

@@ -6,20 +6,17 @@ use std::sync::Arc;
 use imbl::Vector;
 
 use super::{routing, validate};
-use crate::deployment::{incumbent_of_next, versions};
+use crate::deployment::incumbent_of_next;
 use crate::id::{DeploymentId, ServiceId};
 use crate::state::ClusterState;
 use crate::state::placement::default_strategy;
 use crate::state::service::{
-    Attempts, Connectivity, Counts, Deployment, DeploymentConfiguration, RolloutState, Service,
+    Attempts, Connectivity, Deployment, DeploymentConfiguration, RolloutState, Service,
     ServiceSettings, ServiceSpec, ServiceStatus, ServiceUpdate, Terms,
 };
 use crate::state::task::{DesiredStatus, LastStatus, Task};
 use crate::state::task_definition::validate::is_name;
 use crate::{Cause, Event, Exception, Rejection, Timestamp};
-
-/// The current revision and the one that a rollback goes to, with one to spare.
-const COMPLETED_TO_KEEP: usize = 3;
 
 impl ClusterState {
     /// Returns the service if it is active.
@@ -253,6 +250,7 @@ impl ClusterState {
                 && task.instruction() == DesiredStatus::Running
                 && task.last_status == LastStatus::Running
         });
+        let retiring = self.retiring_tasks(service);
         if rolls {
             // Version 0.1.0 did not store resolved digests in the deployment, so recover them from the tasks.
             let tasks: Vec<_> = self.live_tasks_of(id).cloned().collect();
@@ -324,6 +322,8 @@ impl ClusterState {
             if update.keeps_tasks {
                 self.adopt_equal_tasks(id);
             }
+            // Load balancers tell only two versions apart, so these would get the current version's clients.
+            events.extend(self.stop_retiring_tasks(id, retiring, at));
             self.routing_version = self.version;
             events.push(Event::DeploymentStarted(id.clone(), deployment));
             self.warn_of_two_writers(id, at);
@@ -389,61 +389,5 @@ impl ClusterState {
                 "service {id} cannot be made inactive now"
             ))),
         }
-    }
-
-    pub(in crate::apply) fn complete_deployment(
-        &mut self,
-        id: &ServiceId,
-        deployment: DeploymentId,
-        counts: Counts,
-        at: Timestamp,
-    ) -> Result<Vec<Event>, Rejection> {
-        let is_old = |task: &Task| {
-            task.service
-                .as_ref()
-                .is_some_and(|of| of.deployment != deployment)
-        };
-        let older_lives = self
-            .live_tasks_of(id)
-            .any(|task| is_old(task) && self.can_report_stop(task));
-        let was_split = self
-            .services
-            .get(id)
-            .is_some_and(|service| versions::affects_routes(self, service));
-        let Some(service) = self.services.get_mut(id).map(Arc::make_mut) else {
-            return Err(Rejection::stale(format!("service {id} is gone")));
-        };
-        let primary = service.primary();
-        let early = service.spec.rollout.enabled_early_success();
-        if primary.id != deployment
-            || primary.progress.paused
-            || primary.progress.activity().is_some()
-            || primary.rollout_state != RolloutState::InProgress
-            || (older_lives && !early.is_some_and(|early| early.defers_cleanup))
-        {
-            return Err(Rejection::stale(format!(
-                "deployment {deployment} cannot complete now"
-            )));
-        }
-        if service.min_ready().is_some() {
-            // With a minimum ready time, tasks only count as proven at this point.
-            service.note_healthy();
-        }
-        if was_split {
-            // Load balancers stop telling the versions apart.
-            self.routing_version = self.version;
-        }
-        service.deployments.truncate(1);
-        let primary = &mut service.deployments[0];
-        primary.rollout_state = RolloutState::Completed;
-        primary.updated_at = at;
-        primary.receipt = Some(counts);
-        let definition = primary.task_definition.clone();
-        service.completed.retain(|revision| *revision != definition);
-        service.completed.insert(0, definition);
-        service.completed.truncate(COMPLETED_TO_KEEP);
-        service.archive(at);
-        self.note_completed(id, deployment, at);
-        Ok(vec![Event::DeploymentCompleted(id.clone(), deployment)])
     }
 }

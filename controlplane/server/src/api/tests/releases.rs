@@ -7,6 +7,7 @@ mod environments;
 mod fixture;
 mod growth;
 mod incidents;
+mod old_tasks;
 mod removal;
 mod retirement;
 mod retries;

@@ -35,6 +35,7 @@ pub(crate) fn view(
     let receipt = |deployment: &Deployment| {
         let counts = deployment
             .receipt
+            .filter(|_| !service.is_retiring())
             .unwrap_or_else(|| presence.counts(deployment.id));
         let end = match deployment.rollout_state {
             RolloutState::Completed | RolloutState::Failed => deployment.updated_at,
@@ -78,12 +79,13 @@ pub(crate) fn view(
         verdict: Some(
             match verdict {
                 Verdict::Running | Verdict::Waiting(_) => "RUNNING",
+                Verdict::Retiring(_) => "RETIRING",
                 Verdict::Succeeded => "SUCCEEDED",
                 Verdict::Failed(_) => "FAILED",
             }
             .to_owned(),
         ),
-        waiting_for: if let Verdict::Waiting(wait) = verdict {
+        waiting_for: if let Verdict::Waiting(wait) | Verdict::Retiring(wait) = verdict {
             Some(wait.to_string())
         } else {
             None

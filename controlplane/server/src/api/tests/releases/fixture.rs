@@ -5,6 +5,7 @@
 //! | `crash` | exits with code 1 | exits with code 1 |
 //! | `missing` | fails to start | fails to start |
 //! | `slow` | never becomes healthy while the fixture holds it | runs while the fixture holds it |
+//! | `lingering` | becomes healthy, and does not stop while the fixture holds it | |
 //! | `moving` | becomes healthy, with a different digest for each revision | |
 //! | any other | becomes healthy | exits with code 0 |
 
@@ -209,6 +210,12 @@ impl Fixture {
         let is_held = tag == "slow" && self.holds_slow_tasks.get();
         let (last_status, health) = match task.last_status {
             LastStatus::Stopped => return None,
+            _ if task.desired_status == DesiredStatus::Stopped
+                && tag == "lingering"
+                && self.holds_slow_tasks.get() =>
+            {
+                return None;
+            }
             _ if task.desired_status == DesiredStatus::Stopped || tag == "missing" => {
                 (LastStatus::Stopped, task.health)
             }

@@ -1,0 +1,207 @@
+//! A deployment completes when its tasks have taken over, and the old ones stop afterwards.
+
+use roadstead_core::Command;
+use roadstead_core::deployment::PassInputs as _;
+use roadstead_core::deployment::waits::Wait;
+use roadstead_core::health::{self, Health, Traffic};
+use roadstead_core::network::names::named_tasks;
+use roadstead_core::state::service::{DeploymentChange, Failure, RolloutState, ServiceUpdate};
+use roadstead_core::state::settings::SettingChange;
+use roadstead_core::state::task::{HealthStatus, LastStatus, Task, UncleanStop};
+use roadstead_core::verdict::{self, Change, Verdict};
+
+use crate::fleet::{Fleet, service};
+use crate::releases::{of_revision, release, web, with_safe_defaults};
+
+fn serving() -> Fleet {
+    let mut fleet = with_safe_defaults();
+    fleet.apply(Command::ChangeSetting(SettingChange::AdoptSafeDefaults));
+    fleet.run_healthy_for(15);
+    fleet
+}
+
+/// Runs while new tasks start at once, and no old task finishes its stop.
+fn run_with_slow_stops(fleet: &mut Fleet, seconds: u32) {
+    for _ in 0..seconds {
+        fleet.run_for(1);
+        for task in fleet.wanted("web") {
+            fleet.report(&task.id, LastStatus::Running, HealthStatus::Healthy);
+        }
+    }
+}
+
+/// Returns the tasks of revision 1, which are stopping.
+fn replace_slowly(fleet: &mut Fleet) -> Vec<Task> {
+    let old = of_revision(fleet, 1);
+    release(fleet);
+    run_with_slow_stops(fleet, 15);
+    old
+}
+
+fn replace_with_open_page(fleet: &mut Fleet) {
+    fleet.ids.1.trial.last_old_script = Some(fleet.now);
+    release(fleet);
+    fleet.run_healthy_for(15);
+}
+
+fn verdict(fleet: &Fleet) -> Verdict {
+    let change = Change {
+        service: &service("web"),
+        deployment: Some(web(fleet).primary().id),
+        began: web(fleet).primary().created_at,
+        progress_timeout: None,
+    };
+    verdict::judge(&fleet.state, change, &|_| fleet.ids.1.clone(), fleet.now)
+}
+
+fn problem(fleet: &Fleet) -> Option<String> {
+    let row = health::service(&fleet.state, web(fleet), Traffic::default(), fleet.now)?;
+    row.reason.filter(|_| row.health <= Health::Degraded)
+}
+
+#[test]
+fn the_verdict_does_not_wait_for_the_old_tasks_to_stop() {
+    let mut fleet = serving();
+    replace_slowly(&mut fleet);
+    assert_eq!(web(&fleet).primary().rollout_state, RolloutState::Completed);
+    assert_eq!(verdict(&fleet), Verdict::Retiring(Wait::Stopping));
+
+    fleet.run_healthy_for(3);
+    assert_eq!(verdict(&fleet), Verdict::Succeeded);
+    assert_eq!((web(&fleet).deployments.len(), problem(&fleet)), (1, None));
+}
+
+#[test]
+fn the_verdict_waits_for_the_minimum_ready_time_despite_an_open_page() {
+    let mut fleet = serving();
+    fleet.ids.1.trial.last_old_script = Some(fleet.now);
+    release(&mut fleet);
+    fleet.run_healthy_for(9);
+    assert_eq!(
+        web(&fleet).primary().rollout_state,
+        RolloutState::InProgress
+    );
+}
+
+#[test]
+fn an_open_page_keeps_the_old_tasks_but_not_their_names() {
+    let mut fleet = serving();
+    replace_with_open_page(&mut fleet);
+    assert_eq!(verdict(&fleet), Verdict::Retiring(Wait::OpenPages));
+    assert_eq!(of_revision(&fleet, 1).len(), 2);
+    let named = named_tasks(&fleet.state, web(&fleet));
+    let revisions = Vec::from_iter(named.map(|task| task.task_definition.revision.get()));
+    assert_eq!(revisions, [2, 2]);
+
+    fleet.run_healthy_for(20);
+    assert_eq!(
+        (verdict(&fleet), of_revision(&fleet, 1)),
+        (Verdict::Succeeded, Vec::new())
+    );
+}
+
+#[test]
+fn the_next_deployment_ends_the_wait_for_open_pages_and_replaces_the_completed_one() {
+    let mut fleet = serving();
+    replace_with_open_page(&mut fleet);
+    let completed = web(&fleet).primary().id;
+    release(&mut fleet);
+    assert_eq!(of_revision(&fleet, 1), []);
+    assert_eq!(web(&fleet).primary().source, Some(completed));
+
+    fleet.run_for(1);
+    assert_eq!(
+        (of_revision(&fleet, 2).len(), of_revision(&fleet, 3).len()),
+        (2, 2)
+    );
+}
+
+#[test]
+fn a_rollback_keeps_the_retiring_tasks_and_waits_for_the_bad_ones_to_stop() {
+    let mut fleet = serving();
+    let ids = |fleet: &Fleet| Vec::from_iter(of_revision(fleet, 1).into_iter().map(|task| task.id));
+    let old = ids(&fleet);
+    replace_with_open_page(&mut fleet);
+    fleet.ids.1.trial.last_old_script = None;
+    let update = ServiceUpdate {
+        task_definition: web(&fleet).rollback_target().cloned(),
+        rolls_back: true,
+        keeps_tasks: true,
+        ..ServiceUpdate::default()
+    };
+    fleet.begin_update("web", update);
+    run_with_slow_stops(&mut fleet, 15);
+    assert_eq!((ids(&fleet), of_revision(&fleet, 2)), (old, Vec::new()));
+    assert_eq!(verdict(&fleet), Verdict::Waiting(Wait::Stopping));
+}
+
+#[test]
+fn a_task_that_is_killed_after_the_verdict_is_a_problem_for_ten_minutes() {
+    let mut fleet = serving();
+    for task in replace_slowly(&mut fleet) {
+        fleet.report_with(&task.id, LastStatus::Stopped, |change| {
+            change.unclean_stop = Some(Box::new(UncleanStop {
+                killed: true,
+                ..UncleanStop::default()
+            }));
+        });
+    }
+    fleet.run_for(2);
+    let reason = problem(&fleet).unwrap();
+    assert!(
+        reason.contains("2 tasks were killed at the stop timeout; raise `stopTimeout`"),
+        "{reason}"
+    );
+
+    fleet.run_for(600);
+    assert_eq!(problem(&fleet), None);
+}
+
+#[test]
+fn old_tasks_that_never_stop_are_a_problem_and_end_the_wait() {
+    let mut fleet = serving();
+    replace_slowly(&mut fleet);
+    fleet.run_for(601);
+    assert!(
+        problem(&fleet)
+            .unwrap()
+            .contains("the old tasks have not stopped")
+    );
+    assert_eq!(verdict(&fleet), Verdict::Succeeded);
+}
+
+#[test]
+fn without_safe_defaults_a_deployment_ends_with_its_old_tasks_as_in_ecs() {
+    let mut fleet = Fleet::new(&["a"]);
+    fleet.apply(Command::ChangeSetting(SettingChange::AdoptSafeDefaults));
+    fleet.create("web", 2, |_| {});
+    fleet.run_healthy_for(5);
+    replace_slowly(&mut fleet);
+    assert_eq!(verdict(&fleet), Verdict::Waiting(Wait::Stopping));
+}
+
+#[test]
+fn a_retired_revision_does_not_return_while_a_later_deployment_is_rolled_back() {
+    let mut fleet = serving();
+    replace_slowly(&mut fleet);
+    release(&mut fleet);
+    fleet.run_for(1);
+    let rollback = fleet.ids.deployment_id();
+    fleet.apply(Command::ChangeDeployment {
+        service: service("web"),
+        deployment: web(&fleet).primary().id,
+        change: DeploymentChange::Fail {
+            failure: Failure::Crashes,
+            rollback: Some(rollback),
+        },
+        at: fleet.now,
+    });
+    for task in of_revision(&fleet, 2) {
+        fleet.report(&task.id, LastStatus::Stopped, HealthStatus::Healthy);
+    }
+    fleet.run_for(5);
+    assert_eq!(
+        (of_revision(&fleet, 1).len(), of_revision(&fleet, 2).len()),
+        (0, 2)
+    );
+}

@@ -1,0 +1,64 @@
+//! A release succeeds while its old tasks are still stopping, and only the steps that could harm them wait.
+
+use roadstead_core::ClusterState;
+use roadstead_core::state::release::Status;
+use roadstead_proto::console::ReleasePlan;
+
+use super::fixture::{File, Fixture, tag};
+
+/// The old task of `web` keeps stopping until the test lets it go.
+async fn retiring() -> Fixture {
+    let fixture = Fixture::with(File::new("web=app:lingering cache=cache:1")).await;
+    fixture
+        .release(File::new("web=app:2 cache=cache:1"), "SUCCEEDED")
+        .await;
+    assert!(lingers(&fixture.server.api.newest()));
+    fixture
+}
+
+fn lingers(state: &ClusterState) -> bool {
+    let mut tasks = state.tasks.values();
+    tasks.any(|task| !task.stopped() && tag(state, task) == "lingering")
+}
+
+/// Runs the release until it waits for the old task, lets that task stop, and finishes the release.
+async fn finish_after_wait(fixture: &Fixture, plan: &ReleasePlan, has_harmed: impl Fn() -> bool) {
+    let is_next = |state: &ClusterState| {
+        let release = state.releases.values().next_back().unwrap();
+        assert_eq!(release.status, Status::Running);
+        let step = &release.steps[release.next];
+        step.is_final || step.kind == roadstead_core::state::release::Kind::Job
+    };
+    fixture.until(is_next).await;
+    let release = fixture.get(plan).await;
+    assert_eq!(release.waiting_for(), "the tasks of web to stop");
+    assert!(!has_harmed());
+
+    fixture.holds_slow_tasks.set(false);
+    fixture.finish(plan, "SUCCEEDED").await;
+    assert!(has_harmed());
+}
+
+#[tokio::test]
+async fn the_next_release_does_not_wait_for_the_old_tasks() {
+    let fixture = retiring().await;
+    fixture
+        .release(File::new("web=app:3 cache=cache:1"), "SUCCEEDED")
+        .await;
+    assert!(lingers(&fixture.server.api.newest()));
+}
+
+#[tokio::test]
+async fn a_migration_waits_for_the_tasks_of_the_release_before_last() {
+    let fixture = retiring().await;
+    let file = File::new("web=app:2 cache=cache:1").job("app:3");
+    let plan = fixture.submit(file).await.unwrap();
+    finish_after_wait(&fixture, &plan, || fixture.tasks_of("migrate") > 0).await;
+}
+
+#[tokio::test]
+async fn a_service_is_not_pruned_under_the_old_tasks_that_may_use_it() {
+    let fixture = retiring().await;
+    let plan = fixture.submit(File::new("web=app:2")).await.unwrap();
+    finish_after_wait(&fixture, &plan, || !fixture.services().contains("cache")).await;
+}
