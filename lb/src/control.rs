@@ -193,6 +193,9 @@ impl Control {
     /// Reports the current state.
     pub(crate) fn report(&mut self) {
         let phase = *self.phase.borrow();
+        if phase == Phase::HandingOver {
+            self.save_for_successor();
+        }
         let saved = *self.disk.saved.borrow();
         let held = self.held.borrow();
         // Another process of this node may not know that a target is draining. Once it stops starting requests, it
@@ -220,6 +223,7 @@ impl Control {
             availability_zone: self.shared.config.zone.clone(),
             uptime_milliseconds: u64::try_from(self.born.elapsed().as_millis()).unwrap_or(u64::MAX),
             takes_changes: true,
+            takes_route_changes: true,
             ..NodeReport::default()
         };
 
@@ -282,7 +286,9 @@ impl Control {
         // The first listener of each port opens its sockets.
         let mut listeners: BTreeMap<u16, &Listener> = BTreeMap::new();
         for listener in table.listeners.iter() {
-            listeners.entry(listener.port).or_insert(listener);
+            listeners
+                .entry(listener.port)
+                .or_insert(Arc::as_ref(listener));
         }
         let is_another = |port: &u16, open: &mut Open| {
             listeners
@@ -312,7 +318,7 @@ impl Control {
         let mut closed = BTreeMap::new();
         for listener in listeners.values() {
             if let Some(open) = self.open.get_mut(&listener.port) {
-                open.is_shared = listener.shared_port.is_some();
+                open.is_shared = table.shared_ports.contains_key(&listener.port);
             } else if let Err(error) = self.open(listener).await {
                 closed.insert(listener.port, with_causes(&error));
                 failure.get_or_insert(error);
@@ -365,7 +371,7 @@ impl Control {
             port,
             Open {
                 listener: opened,
-                is_shared: listener.shared_port.is_some(),
+                is_shared: self.shared.table.load().shared_ports.contains_key(&port),
                 sockets,
             },
         );

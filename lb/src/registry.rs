@@ -120,8 +120,6 @@ impl Registry {
         }
         remove_targets(before, &mut leaving);
         self.groups.retain(|arn, _| groups.contains_key(arn));
-        let failing_over = groups.values().filter(|group| group.failover.is_some());
-        self.failing_over = failing_over.map(|group| group.arn.clone()).collect();
         self.deployments.retire(None, number);
         let in_use =
             BTreeSet::from_iter(self.groups.values().map(|group| group.deployment.as_str()));
@@ -131,44 +129,28 @@ impl Registry {
         let mut table = RoutingTable {
             revision: draft.revision,
             udp_listeners: draft.udp_listeners.into(),
+            groups_by_arn: (0..groups.len()).collect(),
             groups: groups.into_values().collect(),
             ..RoutingTable::default()
         };
-        let mut earlier = std::mem::take(&mut self.listeners);
-        let mut listeners = Vec::new();
-        for (port, drafts) in draft.listeners {
-            let claims = Vec::from_iter(drafts.iter().map(|draft| &draft.claims));
-            let shared_port = SharedPort::new(&claims).map(Arc::new);
-            for draft in drafts {
-                self.listeners
-                    .extend(earlier.remove_entry(&(port, draft.arn.clone())));
-                let listener = self.take_listener(port, draft, shared_port.clone(), &table);
-                listener.identity.position.store(listeners.len(), Relaxed);
-                listeners.push(listener);
-            }
-        }
-        table.meters = listeners
-            .iter()
-            .flat_map(Listener::meters)
-            .cloned()
-            .collect();
-        table.listeners = listeners.into();
+        self.note_failovers(&table);
+        self.put_listeners(&mut table, draft.listeners);
+        self.listeners
+            .retain(|(port, _), kept| table.find(*port, &kept.identity).is_some());
         Update { table, leaving }
     }
 
-    /// Builds a table that differs from `table` only in these groups. Each of them must be in `table`.
-    pub(crate) fn update_groups(
+    /// Builds a table that differs from `table`, the newest one, only in the groups and listeners of `changes`.
+    pub(crate) fn update_part(
         &mut self,
         mut table: RoutingTable,
-        drafts: Vec<GroupDraft>,
+        changes: Draft,
         number: u64,
     ) -> Update {
+        table.revision = changes.revision;
         let mut leaving = Vec::new();
-        for draft in drafts {
-            let (arn, Some(position)) = (draft.arn.clone(), table.position_of_group(&draft.arn))
-            else {
-                continue;
-            };
+        for draft in changes.groups {
+            let arn = draft.arn.clone();
             let earlier = self.groups.get(&arn).map(|kept| kept.deployment.clone());
             if let Some(earlier) =
                 earlier.filter(|earlier| !earlier.is_empty() && *earlier != draft.deployment)
@@ -180,14 +162,69 @@ impl Registry {
                 .targets
                 .extract_if(keys_of(Some(&arn)), |_, _| true)
                 .collect();
-            table.groups[position] = self.take_group(draft, number, &mut before, &mut leaving);
+            table.put_group(self.take_group(draft, number, &mut before, &mut leaving));
             remove_targets(before, &mut leaving);
             self.deployments.retire(Some(&arn), number);
             self.activity
                 .recent
                 .insert(Subject::Group(arn), Instant::now());
         }
+        self.note_failovers(&table);
+
+        for (port, drafts) in &changes.listeners {
+            for draft in drafts {
+                let subject = Subject::Listener(*port, draft.arn.clone());
+                self.activity.recent.insert(subject, Instant::now());
+            }
+        }
+        if !changes.listeners.is_empty() {
+            self.put_listeners(&mut table, changes.listeners);
+        }
         Update { table, leaving }
+    }
+
+    fn note_failovers(&mut self, table: &RoutingTable) {
+        let failing_over = table.groups.iter().filter(|group| group.failover.is_some());
+        self.failing_over = failing_over.map(|group| group.arn.clone()).collect();
+    }
+
+    /// Replaces the listeners that `table` has, and adds each other one as the last on its port.
+    fn put_listeners(
+        &mut self,
+        table: &mut RoutingTable,
+        drafts: BTreeMap<u16, Vec<ListenerDraft>>,
+    ) {
+        let ports = Vec::from_iter(drafts.keys().copied());
+        let mut listeners = table.listeners.to_vec();
+        for (port, on_port) in drafts {
+            for draft in on_port {
+                let listener = Arc::new(self.take_listener(port, draft, table));
+                match listeners.get_mut(listener.identity.position.load(Relaxed)) {
+                    Some(known) if Arc::ptr_eq(&known.identity, &listener.identity) => {
+                        *known = listener;
+                    }
+                    _ => listeners.push(listener),
+                }
+            }
+        }
+
+        // The sort is stable, so the listeners of a port stay in their order.
+        listeners.sort_by_key(|listener| listener.port);
+        for (position, listener) in listeners.iter().enumerate() {
+            listener.identity.position.store(position, Relaxed);
+        }
+        let meters = listeners.iter().flat_map(|listener| listener.meters());
+        table.meters = meters.cloned().collect();
+        table.listeners = listeners.into();
+
+        for port in ports {
+            let on_port = table.listeners_on(port).iter();
+            let claims = Vec::from_iter(on_port.map(|listener| &listener.claims));
+            match SharedPort::new(&claims) {
+                Some(shared) => table.shared_ports.insert(port, Arc::new(shared)),
+                None => table.shared_ports.remove(&port),
+            };
+        }
     }
 
     fn take_group(
@@ -299,13 +336,7 @@ impl Registry {
         })
     }
 
-    fn take_listener(
-        &mut self,
-        port: u16,
-        draft: ListenerDraft,
-        shared_port: Option<Arc<SharedPort>>,
-        table: &RoutingTable,
-    ) -> Listener {
+    fn take_listener(&mut self, port: u16, draft: ListenerDraft, table: &RoutingTable) -> Listener {
         let workers = self.workers;
         let kept = self.listeners.entry((port, draft.arn.clone()));
         let kept = kept.or_insert_with(|| RetainedListener {
@@ -336,7 +367,7 @@ impl Registry {
             identity: Arc::clone(&kept.identity),
             verifies_clients: draft.verifies_clients,
             restrictions: draft.restrictions,
-            shared_port,
+            claims: draft.claims,
             rules: rules.map(|rule| bind(rule, table)).collect(),
         }
     }

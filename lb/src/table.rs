@@ -34,7 +34,7 @@ use crate::web_acl::{IpSets, WebAcl};
 pub use error::TableError;
 pub(crate) use group::{GroupDraft, ProtocolVersion, Rollout, TargetDraft};
 pub(crate) use listener::{Access, ClientProtocol, ListenerDraft, Restrictions, TcpMatchMode};
-pub(crate) use shared_port::SharedPort;
+pub(crate) use shared_port::{Claims, SharedPort};
 pub(crate) use udp_listener::UdpListener;
 
 /// One immutable version of everything that decides where a request goes.
@@ -42,12 +42,16 @@ pub(crate) use udp_listener::UdpListener;
 pub(crate) struct RoutingTable {
     pub(crate) revision: u64,
     /// By port. Listeners that share a port are in the order of the control plane.
-    pub(crate) listeners: Arc<[Listener]>,
+    pub(crate) listeners: Arc<[Arc<Listener>]>,
+    /// Omits a port whose only listener has no addresses.
+    pub(crate) shared_ports: BTreeMap<u16, Arc<SharedPort>>,
     pub(crate) udp_listeners: Arc<[UdpListener]>,
     /// The rate limits of all listeners and web ACLs.
     pub(crate) meters: Arc<[Arc<Meter>]>,
-    /// By ARN. Rules refer to them by position, so a table with other targets shares its listeners with the one before.
+    /// Rules refer to them by position. A change moves none of them, so a table shares its other listeners with the one before.
     pub(crate) groups: Vec<Arc<TargetGroup>>,
+    /// The positions in `groups`, in the order of their ARNs.
+    pub(crate) groups_by_arn: Vec<usize>,
 }
 
 /// A rule's forward action, with the groups of one table.
@@ -86,8 +90,7 @@ pub(crate) struct Listener {
     /// Whether clients need a certificate.
     pub(crate) verifies_clients: bool,
     pub(crate) restrictions: Option<Box<Restrictions>>,
-    /// `None` if it is alone on its port and has no addresses.
-    pub(crate) shared_port: Option<Arc<SharedPort>>,
+    pub(crate) claims: Claims,
 }
 
 /// Identifies a listener. Every table that contains the listener shares one instance.
@@ -159,25 +162,54 @@ impl RoutingTable {
             .partition_point(|listener| listener.port < port);
         self.listeners
             .get(start)
+            .map(Arc::as_ref)
             .filter(|listener| listener.port == port)
     }
 
     /// Returns a listener's current version, unless it was deleted or has left `port`.
     pub(crate) fn find(&self, port: u16, identity: &Arc<ListenerIdentity>) -> Option<&Listener> {
-        let is_it = |listener: &&Listener| {
+        let is_it = |listener: &&Arc<Listener>| {
             listener.port == port && Arc::ptr_eq(&listener.identity, identity)
         };
         let expected = self
             .listeners
             .get(identity.position.load(Relaxed))
             .filter(is_it);
-        expected.or_else(|| self.listeners_on(port).iter().find(is_it))
+        expected
+            .or_else(|| self.listeners_on(port).iter().find(is_it))
+            .map(Arc::as_ref)
+    }
+
+    /// Returns whether a draft of changes can be added. If not, only a check of the whole table can tell whether it is valid.
+    pub(crate) fn can_add(&self, changes: &Draft) -> bool {
+        let fits = |port: u16, draft: &ListenerDraft| {
+            self.listeners_on(port).iter().all(|other| {
+                draft.claims.can_join(&other.claims) || draft.arn == other.identity.arn
+            })
+        };
+        let mut ports = changes.listeners.iter();
+        changes.udp_listeners.is_empty()
+            && ports.all(|(port, drafts)| drafts.iter().all(|draft| fits(*port, draft)))
+    }
+
+    /// Adds a group, or replaces the one with its ARN.
+    pub(crate) fn put_group(&mut self, group: Arc<TargetGroup>) {
+        match self.search_group(&group.arn) {
+            Ok(index) => self.groups[self.groups_by_arn[index]] = group,
+            Err(index) => {
+                self.groups_by_arn.insert(index, self.groups.len());
+                self.groups.push(group);
+            }
+        }
+    }
+
+    fn search_group(&self, arn: &str) -> Result<usize, usize> {
+        self.groups_by_arn
+            .binary_search_by(|position| self.groups[*position].arn.as_str().cmp(arn))
     }
 
     pub(crate) fn position_of_group(&self, arn: &str) -> Option<usize> {
-        self.groups
-            .binary_search_by(|group| group.arn.as_str().cmp(arn))
-            .ok()
+        Some(self.groups_by_arn[self.search_group(arn).ok()?])
     }
 
     pub(crate) fn group(&self, arn: &str) -> Option<&Arc<TargetGroup>> {
@@ -185,7 +217,7 @@ impl RoutingTable {
     }
 
     /// Returns the listeners on `port`, at the positions that its [`SharedPort`] uses.
-    pub(crate) fn listeners_on(&self, port: u16) -> &[Listener] {
+    pub(crate) fn listeners_on(&self, port: u16) -> &[Arc<Listener>] {
         let start = self
             .listeners
             .partition_point(|listener| listener.port < port);
@@ -275,9 +307,10 @@ pub(crate) struct Draft {
 }
 
 impl Draft {
-    /// Validates a table and loads its certificates into the keyring.
+    /// Validates a table or changes to one, and loads its certificates into the keyring.
     pub(crate) fn read(table: &lb::Table, keyring: &mut Keyring) -> Result<Self, TableError> {
-        let groups = Self::read_groups(table)?;
+        let groups = table.target_groups.iter().map(group::read);
+        let groups = groups.collect::<Result<Vec<_>, _>>()?;
         let mut transports = BTreeMap::new();
         for group in &groups {
             let before = transports.insert(group.arn.as_str(), group.transport);
@@ -301,25 +334,26 @@ impl Draft {
             let is_uniform = uniform_ports.entry(port).or_insert(true);
             *is_uniform &= earlier
                 .first()
-                .is_none_or(|first| draft.can_share_with(first));
+                .is_none_or(|first| draft.claims.can_share_with(&first.claims));
             if !names.insert((port, &listener.listener_arn))
-                || !(*is_uniform || earlier.iter().all(|other| draft.can_join(other)))
+                || !(*is_uniform
+                    || earlier
+                        .iter()
+                        .all(|other| draft.claims.can_join(&other.claims)))
             {
                 return Err(TableError::PortTwice { port });
             }
             earlier.push(draft);
         }
-        keyring.forget_all_but(table);
+        if table.base_revision == 0 {
+            keyring.forget_all_but(table);
+        }
         Ok(Self {
             revision: table.revision,
             udp_listeners,
             listeners,
             groups,
         })
-    }
-
-    pub(crate) fn read_groups(table: &lb::Table) -> Result<Vec<GroupDraft>, TableError> {
-        table.target_groups.iter().map(group::read).collect()
     }
 }
 

@@ -153,7 +153,7 @@ impl Keyring {
         }
     }
 
-    /// Reads the certificates of a table, and forgets the others.
+    /// Reads the certificates of a table. A whole table makes it forget the others.
     pub(crate) fn take(&mut self, table: &lb::Table) -> Result<(), KeyringError> {
         self.challenges = Arc::new(Challenges::new(&table.tls_challenges, &self.provider));
         let mut before = std::mem::take(&mut self.certificates);
@@ -174,6 +174,10 @@ impl Keyring {
             if self.certificates.insert(arn.clone(), entry).is_some() {
                 return Err(KeyringError::Twice { certificate: arn });
             }
+        }
+        if table.base_revision != 0 {
+            before.extend(std::mem::take(&mut self.certificates));
+            self.certificates = before;
         }
         Ok(())
     }

@@ -100,6 +100,9 @@ pub struct ClusterState {
     /// The version of the last change to routes, as opposed to their services and tasks. It is zero after loading.
     #[serde(skip)]
     pub routes_version: Unstored,
+    /// Like `routes_version`, without the changes to load balancers, listeners, target groups and certificates themselves.
+    #[serde(skip)]
+    pub whole_table_version: Unstored,
     pub clusters: OrdMap<ClusterName, Arc<Cluster>>,
     /// The highest revision assigned in each family. Revisions are never reused.
     pub families: OrdMap<Family, u32>,

@@ -65,11 +65,17 @@ pub struct GroupTargets {
     pub is_watched: bool,
 }
 
-/// Returns every target group with its targets, by name.
-#[must_use]
-pub fn groups(state: &ClusterState) -> Vec<GroupTargets> {
-    let groups = state.target_groups.values();
-    groups.map(|group| of_group(state, group)).collect()
+/// Returns the target groups that were created, modified or deleted between two states.
+pub fn changed_settings<'a>(
+    before: &'a ClusterState,
+    after: &'a ClusterState,
+) -> impl Iterator<Item = &'a TargetGroupName> {
+    before.target_groups.diff(&after.target_groups).map(|item| {
+        let (DiffItem::Add(name, _)
+        | DiffItem::Update { new: (name, _), .. }
+        | DiffItem::Remove(name, _)) = item;
+        name
+    })
 }
 
 /// Returns the target groups whose services or tasks differ between two states.

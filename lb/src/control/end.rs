@@ -45,6 +45,7 @@ impl Control {
 
     /// Waits until the newest table is on disk, for the next process of this node. The wait is short, because the disk may be full.
     pub(crate) async fn until_saved(&mut self) {
+        self.save_for_successor();
         let number = self.disk.newest.borrow().number;
         let saved = self.disk.saved.wait_for(|saved| *saved >= number);
         if timeout(SAVE_TIMEOUT, saved).await.is_err() {

@@ -11,7 +11,7 @@ use super::{ApplyError, Control};
 use crate::registry::Update;
 use crate::table::disk::AppliedTable;
 use crate::table::received::ReceivedTable;
-use crate::table::{Draft, GroupDraft, RoutingTable};
+use crate::table::{Draft, RoutingTable};
 
 impl Control {
     pub(super) async fn receive(&mut self, table: Table) {
@@ -28,13 +28,14 @@ impl Control {
                 "ignored changes to an unknown routing table"
             );
         };
-        let drafts = Draft::read_groups(&table).ok().filter(|_| is_in_force);
+        let draft = Draft::read(&table, &mut self.keyring).ok();
+        let draft = draft.filter(|draft| is_in_force && self.shared.table.load().can_add(draft));
         let (revision, is_withdrawn) = (table.revision, table.is_withdrawn);
         received.add(table);
 
-        if let Some(drafts) = drafts {
+        if let Some(draft) = draft {
             self.shared.set_withdrawn(is_withdrawn);
-            let applied = self.apply_changes(received, drafts).await;
+            let applied = self.apply_changes(received, draft).await;
             self.note_outcome(revision, applied);
         } else {
             self.receive_whole(received.into_whole()).await;
@@ -109,34 +110,15 @@ impl Control {
     async fn apply_changes(
         &mut self,
         received: ReceivedTable,
-        drafts: Vec<GroupDraft>,
+        draft: Draft,
     ) -> Result<(), ApplyError> {
-        let was_in_force = self
-            .table
-            .as_ref()
-            .is_some_and(|table| table.revision() == self.revision);
-        let (revision, current) = (received.revision(), self.shared.table.load_full());
-        let changed = BTreeSet::from_iter(drafts.iter().map(|draft| draft.arn.clone()));
-
-        let table = RoutingTable {
-            revision,
-            ..RoutingTable::clone(&current)
-        };
-        let update = self
-            .registry
-            .update_groups(table, drafts, self.next_number());
+        let changed = BTreeSet::from_iter(draft.groups.iter().map(|group| group.arn.clone()));
+        let table = RoutingTable::clone(&self.shared.table.load_full());
+        let update = self.registry.update_part(table, draft, self.next_number());
         self.publish(update, received);
         self.registry.call_waiters(&changed);
         self.changes_until_complete_report = self.changes_until_complete_report.saturating_sub(1);
-
-        if !was_in_force {
-            return Ok(self.enforce().await?);
-        }
-        for worker in &self.workers {
-            worker.pass().await?;
-        }
-        self.revision = revision;
-        Ok(())
+        Ok(self.enforce().await?)
     }
 
     fn next_number(&self) -> u64 {
@@ -151,6 +133,17 @@ impl Control {
         }
         self.save(received);
         before
+    }
+
+    /// The next process may have version 0.5.0, which ignores the listeners among the saved changes.
+    pub(super) fn save_for_successor(&mut self) {
+        if let Some(table) = self
+            .table
+            .clone()
+            .filter(ReceivedTable::has_changed_listeners)
+        {
+            self.save(ReceivedTable::new(table.into_whole()));
+        }
     }
 
     fn save(&mut self, table: ReceivedTable) {

@@ -24,13 +24,13 @@ pub(super) fn for_connection<'t>(
 ) -> Option<&'t Listener> {
     let (port, arrival) = (accepted.listener.port, &mut accepted.arrival);
     let first = table.listener(port)?;
-    let Some(shared_port) = &first.shared_port else {
+    let Some(shared_port) = table.shared_ports.get(&port) else {
         return first.access.admits(arrival.source).then_some(first);
     };
     arrival.local = Some(stream.as_ref().local_addr().ok()?.ip().to_canonical());
     let listeners = table.listeners_on(port);
     let reachable = shared_port.reachable(arrival.local);
-    let mut reachable = reachable.map(|position| &listeners[position]);
+    let mut reachable = reachable.map(|position| &*listeners[position]);
     let default = reachable.clone().next()?;
     arrival.select(&default.identity);
     reachable
@@ -43,9 +43,9 @@ pub(super) fn for_server_name(accepted: &mut Accepted, name: Option<&str>) -> Op
     let table = accepted.shared.table.load();
     let (port, arrival) = (accepted.listener.port, &mut accepted.arrival);
     let default = table.find(port, &arrival.listener)?;
-    let claimant = default.shared_port.as_ref().and_then(|shared_port| {
+    let claimant = table.shared_ports.get(&port).and_then(|shared_port| {
         let position = shared_port.claimant(arrival.local, without_root(name?))?;
-        Some(&table.listeners_on(port)[position])
+        Some(&*table.listeners_on(port)[position])
     });
     let listener = claimant.unwrap_or(default);
     let ClientProtocol::Https(tls) = &listener.speaks else {
@@ -64,7 +64,8 @@ pub(super) fn for_request(
     let table = client.shared.table.load();
     let first = table.listener(client.listener.port);
     let is_only_listener = |first: &Listener| {
-        first.shared_port.is_none() && Arc::ptr_eq(&first.identity, &client.arrival.listener)
+        !table.shared_ports.contains_key(&first.port)
+            && Arc::ptr_eq(&first.identity, &client.arrival.listener)
     };
     if !client.arrival.is_selected && first.is_none_or(is_only_listener) {
         return match first.and_then(|only| only.restrictions.as_deref()) {
@@ -113,7 +114,7 @@ fn restrict(
 fn by_host<'t>(table: &'t RoutingTable, client: &Client, host: &str) -> Option<&'t Listener> {
     let (port, local) = (client.listener.port, client.arrival.local);
     let listeners = table.listeners_on(port);
-    let (default, claimant) = match &listeners.first()?.shared_port {
+    let (default, claimant) = match table.shared_ports.get(&listeners.first()?.port) {
         // The connection predates the sharing, so its local address is unknown.
         Some(shared_port) if local.is_none() && shared_port.has_addresses() => return None,
         Some(shared_port) => (
@@ -123,11 +124,11 @@ fn by_host<'t>(table: &'t RoutingTable, client: &Client, host: &str) -> Option<&
         None => (0, None),
     };
     if client.scheme == "http" {
-        let listener = &listeners[claimant.unwrap_or(default)];
+        let listener = &*listeners[claimant.unwrap_or(default)];
         return matches!(listener.speaks, ClientProtocol::Http).then_some(listener);
     }
     let handshake = table.find(port, &client.arrival.listener)?;
-    let listener = claimant.map_or(handshake, |position| &listeners[position]);
+    let listener = claimant.map_or(handshake, |position| &*listeners[position]);
     // A client certificate is checked by the listener of the handshake, and means nothing to another.
     let is_verified = std::ptr::eq(listener, handshake)
         || !(listener.verifies_clients || handshake.verifies_clients);

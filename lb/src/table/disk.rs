@@ -1,6 +1,6 @@
 //! Persists the last known good table, which is served when starting without the control plane.
 //!
-//! A rollout rewrites only a second file, with the target groups that have changed since.
+//! A rollout or a new site rewrites only a second file, with what has changed since.
 //!
 //! The table contains private keys, so `durable` makes it readable only by its owner.
 
@@ -127,7 +127,7 @@ fn save(data_dir: &Path, table: &ReceivedTable, has_whole: bool) -> io::Result<(
 
 #[cfg(test)]
 mod tests {
-    use roadstead_proto::lb::TargetGroup;
+    use roadstead_proto::lb::{Certificate, Listener, TargetGroup};
 
     use super::*;
 
@@ -202,6 +202,40 @@ mod tests {
         )
         .unwrap();
         assert_eq!(loaded(), (9, "ddd".to_owned()));
+    }
+
+    #[test]
+    fn changed_listeners_keep_their_place_after_a_crash_and_new_ones_come_last() {
+        let listener = |arn: &str, burst: u32| Listener {
+            listener_arn: arn.to_owned(),
+            burst,
+            ..Listener::default()
+        };
+        let changes = |revision: u64, listeners: Vec<Listener>| Table {
+            revision,
+            base_revision: revision - 1,
+            listeners,
+            certificates: vec![Certificate::default()],
+            ..Table::default()
+        };
+        let directory = tempfile::tempdir().unwrap();
+        let mut received = ReceivedTable::new(Table {
+            revision: 1,
+            listeners: Vec::from_iter((0..40).map(|number| listener(&number.to_string(), 0))),
+            ..Table::default()
+        });
+        save(directory.path(), &received, false).unwrap();
+
+        received.add(changes(2, vec![listener("z", 1), listener("0", 1)]));
+        received.add(changes(3, vec![listener("a", 2), listener("z", 2)]));
+        assert!(received.has_changed_listeners());
+        save(directory.path(), &received, true).unwrap();
+
+        let table = load(directory.path()).unwrap().unwrap();
+        assert_eq!((table.revision, table.base_revision), (3, 0));
+        assert_eq!(table.listeners[0], listener("0", 1));
+        assert_eq!(table.listeners[40..], [listener("z", 2), listener("a", 2)]);
+        assert_eq!(table.certificates.len(), 1);
     }
 
     #[test]

@@ -61,24 +61,6 @@ impl Restrictions {
     }
 }
 
-impl ListenerDraft {
-    /// Returns whether it can use the port of an earlier listener: at other addresses, or under its own names with the same protocol.
-    pub(super) fn can_join(&self, earlier: &Self) -> bool {
-        self.can_share_with(earlier) || !self.claims.shares_address(&earlier.claims)
-    }
-
-    pub(super) fn can_share_with(&self, earlier: &Self) -> bool {
-        let is_same_protocol = matches!(
-            (&self.speaks, &earlier.speaks),
-            (ClientProtocol::Http, ClientProtocol::Http)
-                | (ClientProtocol::Https(_), ClientProtocol::Https(_))
-        );
-        is_same_protocol
-            && self.proxy_protocol == earlier.proxy_protocol
-            && !self.claims.host_names.is_empty()
-    }
-}
-
 /// A listener's client-facing protocol.
 #[derive(Debug, Clone)]
 pub(crate) enum ClientProtocol {

@@ -1,11 +1,11 @@
-//! A routing table as the control plane has sent it: a whole one, and the target groups that have changed since.
+//! A routing table as the control plane has sent it: a whole one, and what has changed since.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use roadstead_proto::lb::Table;
 
-/// Once more than this share of the groups has changed, the table is saved whole again.
+/// Once more than this share of the groups and listeners has changed, the table is saved whole again.
 const CHANGED_SHARE: usize = 8;
 
 #[derive(Debug, Clone, Default)]
@@ -33,51 +33,69 @@ impl ReceivedTable {
             && changes.control_plane_id == self.whole.control_plane_id
     }
 
-    pub(crate) fn add(&mut self, mut changes: Table) {
-        let is_replaced = |arn: &String| {
-            changes
-                .target_groups
-                .iter()
-                .any(|group| group.target_group_arn == *arn)
-        };
-        let earlier = self
-            .changes
-            .iter()
-            .flat_map(|earlier| &earlier.target_groups);
-        let kept = Vec::from_iter(
-            earlier
-                .filter(|group| !is_replaced(&group.target_group_arn))
-                .cloned(),
-        );
-        changes.target_groups.extend(kept);
-        changes.base_revision = self.whole.revision;
+    pub(crate) fn has_changed_listeners(&self) -> bool {
+        let changes = self.changes.as_ref();
+        changes.is_some_and(|changes| !changes.listeners.is_empty())
+    }
 
-        let is_large = changes.target_groups.len() * CHANGED_SHARE > self.whole.target_groups.len();
-        self.changes = Some(Arc::new(changes));
-        if is_large {
+    /// Adds changes of which this table [is the base](Self::is_base_of).
+    pub(crate) fn add(&mut self, changes: Table) {
+        match &mut self.changes {
+            Some(earlier) => merge(Arc::make_mut(earlier), changes),
+            None => self.changes = Some(Arc::new(changes)),
+        }
+
+        let changed = self.changes.as_deref().map_or(0, size);
+        if changed * CHANGED_SHARE > size(&self.whole) {
             self.compact();
         }
     }
 
     /// Moves the changes into the whole table.
     fn compact(&mut self) {
-        let Some(changes) = self.changes.take() else {
-            return;
-        };
-        let table = Arc::make_mut(&mut self.whole);
-        (table.revision, table.is_withdrawn) = (changes.revision, changes.is_withdrawn);
-
-        let changed = changes.target_groups.iter();
-        let changed = BTreeMap::from_iter(changed.map(|group| (&group.target_group_arn, group)));
-        for group in &mut table.target_groups {
-            if let Some(new) = changed.get(&group.target_group_arn) {
-                group.clone_from(new);
-            }
+        if let Some(changes) = self.changes.take() {
+            merge(
+                Arc::make_mut(&mut self.whole),
+                Arc::unwrap_or_clone(changes),
+            );
         }
     }
 
     pub(crate) fn into_whole(mut self) -> Table {
         self.compact();
         Arc::unwrap_or_clone(self.whole)
+    }
+}
+
+fn size(table: &Table) -> usize {
+    table.target_groups.len() + table.listeners.len()
+}
+
+fn merge(table: &mut Table, changes: Table) {
+    table.revision = changes.revision;
+    table.is_withdrawn = changes.is_withdrawn;
+    table.ip_sets.extend(changes.ip_sets);
+    put(&mut table.target_groups, changes.target_groups, |group| {
+        group.target_group_arn.clone()
+    });
+    put(
+        &mut table.certificates,
+        changes.certificates,
+        |certificate| certificate.certificate_arn.clone(),
+    );
+    // A TCP_UDP listener has two entries.
+    put(&mut table.listeners, changes.listeners, |listener| {
+        (listener.listener_arn.clone(), listener.protocol == "UDP")
+    });
+}
+
+/// Replaces the entries that have the key of a changed one, and appends the other changed ones in their order.
+fn put<T, K: Ord>(entries: &mut Vec<T>, changed: Vec<T>, key: impl Fn(&T) -> K) {
+    let positions: BTreeMap<K, usize> = entries.iter().map(&key).zip(0..).collect();
+    for entry in changed {
+        match positions.get(&key(&entry)) {
+            Some(position) => entries[*position] = entry,
+            None => entries.push(entry),
+        }
     }
 }

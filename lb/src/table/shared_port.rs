@@ -9,10 +9,12 @@ use roadstead_proto::lb;
 use super::TableError;
 use crate::routing::Pattern;
 
-/// The addresses and names at which a listener wants to be reached.
+/// The addresses and names at which a listener wants to be reached, and the protocols with which.
 #[derive(Debug, Default)]
 pub(crate) struct Claims {
-    pub(super) host_names: Vec<String>,
+    protocol: String,
+    proxy_protocol: bool,
+    host_names: Vec<String>,
     certificate_names: Vec<String>,
     pub(super) addresses: Vec<IpAddr>,
 }
@@ -26,14 +28,28 @@ impl Claims {
             })
         });
         Ok(Self {
+            protocol: listener.protocol.clone(),
+            proxy_protocol: listener.proxy_protocol,
             host_names: listener.host_names.clone(),
             certificate_names: listener.certificate_names.clone(),
             addresses: addresses.collect::<Result<_, _>>()?,
         })
     }
 
+    /// Returns whether it can use the port of an earlier listener: at other addresses, or under its own names with the same protocol.
+    pub(super) fn can_join(&self, earlier: &Self) -> bool {
+        self.can_share_with(earlier) || !self.shares_address(earlier)
+    }
+
+    pub(super) fn can_share_with(&self, earlier: &Self) -> bool {
+        self.protocol.starts_with("HTTP")
+            && self.protocol == earlier.protocol
+            && self.proxy_protocol == earlier.proxy_protocol
+            && !self.host_names.is_empty()
+    }
+
     /// Returns whether one connection can reach both listeners.
-    pub(super) fn shares_address(&self, other: &Self) -> bool {
+    fn shares_address(&self, other: &Self) -> bool {
         let mut addresses = self.addresses.iter();
         self.addresses == other.addresses
             || addresses.any(|address| other.addresses.contains(address))
@@ -131,6 +147,7 @@ mod tests {
                 .iter()
                 .map(|address| address.parse().unwrap())
                 .collect(),
+            ..Claims::default()
         }
     }
 

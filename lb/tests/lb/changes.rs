@@ -5,7 +5,9 @@ use std::time::Duration;
 use prost::Message as _;
 use roadstead_proto::lb;
 
-use crate::harness::{Backend, Lb, config, draining, get, group, spawn, target, within};
+use crate::harness::{
+    Backend, Lb, config, draining, get, group, listener, rule, spawn, target, within,
+};
 
 /// Starts with twenty more groups, which get no requests.
 async fn start(targets: &[lb::Target]) -> Lb {
@@ -66,6 +68,58 @@ async fn a_drained_target_gets_no_request_after_a_crash_although_only_changes_we
     }
     stop.cancel();
     within(task).await.unwrap().unwrap();
+}
+
+/// Returns a listener for `NAME.example` that forwards to the group of that name.
+fn site(name: &str, port: u16) -> lb::Listener {
+    lb::Listener {
+        listener_arn: name.to_owned(),
+        host_names: vec![format!("{name}.example")],
+        rules: vec![rule(&[], &[], &[(name, 1)])],
+        ..listener(port)
+    }
+}
+
+#[tokio::test]
+async fn a_new_site_is_served_from_changes_and_saved_whole_for_the_next_process() {
+    let (web, blog) = (Backend::text("web").await, Backend::text("blog").await);
+    let mut lb = start(&[target("web", web.address)]).await;
+
+    // The group's ARN sorts before those that the first listener knows by position.
+    let revision = lb.send_routes(
+        vec![site("blog", lb.address.port())],
+        vec![group("blog", &[target("blog", blog.address)])],
+    );
+    lb.until(|report| report.table_revision == revision).await;
+    assert_eq!(
+        lb.get_with("/", &["host: blog.example"]).await.text(),
+        "blog"
+    );
+    assert_eq!(
+        lb.get_with("/", &["host: other.example"]).await.text(),
+        "web"
+    );
+
+    // Version 0.5.0 may start next, and reads listeners only from the whole table.
+    lb.control_plane.kill();
+    lb.stop.cancel();
+    within(lb.task).await.unwrap().unwrap();
+    assert_eq!(revision_on_disk(lb.data_dir.path()), revision);
+}
+
+#[tokio::test]
+async fn a_new_listener_that_cannot_share_its_port_is_refused() {
+    let web = Backend::text("web").await;
+    let mut lb = start(&[target("web", web.address)]).await;
+
+    let nameless = lb::Listener {
+        host_names: Vec::new(),
+        ..site("blog", lb.address.port())
+    };
+    lb.send_routes(vec![nameless], vec![group("blog", &[])]);
+    lb.until(|report| report.trouble.contains("cannot be applied"))
+        .await;
+    assert_eq!(get(lb.address, "/").await.text(), "web");
 }
 
 #[tokio::test]

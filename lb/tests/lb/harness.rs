@@ -102,6 +102,24 @@ impl Lb {
         self.table.revision
     }
 
+    /// Sends only these listeners and groups. Returns the revision.
+    pub(crate) fn send_routes(
+        &mut self,
+        listeners: Vec<lb::Listener>,
+        target_groups: Vec<lb::TargetGroup>,
+    ) -> u64 {
+        self.table.revision += 1;
+        self.control_plane.send(lb::Table {
+            revision: self.table.revision,
+            base_revision: self.table.revision - 1,
+            control_plane_id: self.table.control_plane_id.clone(),
+            listeners,
+            target_groups,
+            ..lb::Table::default()
+        });
+        self.table.revision
+    }
+
     /// Replaces the targets of `web` and waits until the table is applied.
     pub(crate) async fn retarget(&mut self, targets: &[lb::Target]) {
         let revision = self.change(|table| table.target_groups[0].targets = targets.to_vec());

@@ -76,7 +76,7 @@ impl ClusterState {
         self.load_balancers = after.load_balancers;
         self.routes_version = Unstored(self.version);
         if changes_routing {
-            self.note_routes_changed();
+            self.routing_version = self.version;
         }
         Ok(vec![Event::LoadBalancerChanged(name.clone())])
     }
@@ -293,12 +293,14 @@ impl ClusterState {
 
     /// Records a change after which load balancers need a whole table. A change of services or tasks sets only `routing_version`.
     pub(super) fn note_routes_changed(&mut self) {
-        self.routing_version = self.version;
-        self.routes_version = Unstored(self.version);
+        self.routing_changed();
+        self.whole_table_version = Unstored(self.version);
     }
 
+    /// Records a change of a load balancer, listener, target group or certificate. Sessions find it by comparing the rows.
     pub(super) fn routing_changed(&mut self) -> Vec<Event> {
-        self.note_routes_changed();
+        self.routing_version = self.version;
+        self.routes_version = Unstored(self.version);
         vec![Event::RoutingChanged]
     }
 }

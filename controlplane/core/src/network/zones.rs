@@ -164,8 +164,11 @@ pub fn balancer_names(state: &ClusterState) -> BTreeMap<String, &LoadBalancerNam
 /// Returns the names that lead to a load balancer by an alias, a CNAME, or a CNAME to either of those.
 #[must_use]
 pub fn names_pointing_to_balancers(state: &ClusterState) -> BTreeMap<String, LoadBalancerName> {
-    let own = balancer_names(state);
     let mut zones = document::readable::<Zone>(state);
+    if zones.is_empty() {
+        return BTreeMap::new();
+    }
+    let own = balancer_names(state);
     // Later entries win, and a private zone must not take a public name's traffic.
     zones.sort_by_key(|zone| !zone.is_private());
     let records = Vec::from_iter(zones.iter().flat_map(without_local_aliases));

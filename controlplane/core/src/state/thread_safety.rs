@@ -25,7 +25,7 @@ fn fields_are_send_and_sync(state: &ClusterState) -> impl Send + Sync {
         }};
     }
     all_fields!(
-        identity version routing_version routes_version clusters families task_definitions services
+        identity version routing_version routes_version whole_table_version clusters families task_definitions services
         tasks container_instances load_balancers target_groups listeners load_balancer_nodes certificates
         sealing_key key_rotation join_tokens servers log_groups volumes removed_volumes secrets
         parameters environment_files access_keys roles alarms scaling_activities schedules

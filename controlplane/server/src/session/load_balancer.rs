@@ -1,9 +1,10 @@
 //! Load balancer sessions: send the routing table and receive target status.
 
+use std::collections::BTreeSet;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use roadstead_core::id::NodeId;
+use roadstead_core::id::{NodeId, TargetGroupName};
 use roadstead_core::state::join::Role;
 use roadstead_core::{ClusterState, Command};
 use roadstead_proto::lb::load_balancer_session_server::LoadBalancerSession;
@@ -95,6 +96,7 @@ impl<L: Log> LoadBalancers<L> {
             id: id.clone(),
             tables,
             sent: None,
+            takes_route_changes: first.takes_route_changes,
             certificates: Certificates::default(),
         };
         let stop = self.stop.clone();
@@ -139,6 +141,7 @@ struct Session<L> {
     tables: mpsc::Sender<Table>,
     /// The routing version and the servers of the table that was sent last.
     sent: Option<(u64, Endpoints)>,
+    takes_route_changes: bool,
     certificates: Certificates,
 }
 
@@ -158,9 +161,10 @@ impl<L: Log> Session<L> {
             let current = Some((state.routing_version, Arc::clone(&named)));
             if self.sent != current {
                 self.sent = current;
-                let changes = sent_table
-                    .as_mut()
-                    .and_then(|sent| sent.take_changes(&self.id, &named));
+                let changes = match &mut sent_table {
+                    Some(sent) => Box::pin(self.changes(sent, &state, &named)).await?,
+                    None => None,
+                };
                 let table = if let Some(changes) = changes {
                     changes
                 } else {
@@ -189,30 +193,75 @@ impl<L: Log> Session<L> {
         state: &Arc<ClusterState>,
         servers: Vec<String>,
     ) -> Result<Table, Status> {
-        let own = Arc::clone(state);
-        let mut table = aside_if_large(state, move || {
-            let mut table = convert::table(&own, servers);
-            convert::add_documents(&mut table, &own)?;
-            rollouts::add(&mut table, &own);
-            sharing::add(&mut table, &own);
+        let groups = state.target_groups.keys().cloned().collect();
+        Ok(Table {
+            servers,
+            region: state.identity.region.clone(),
+            takes_changes: true,
+            ..self.build(state, state, groups).await?
+        })
+    }
+
+    /// Returns the changes up to `state`, which `sent` has observed last, or `None` if the node needs a whole table.
+    async fn changes(
+        &mut self,
+        sent: &mut SentTable,
+        state: &Arc<ClusterState>,
+        servers: &[String],
+    ) -> Result<Option<Table>, Status> {
+        let Some(scope) = sent.take_scope(servers) else {
+            return Ok(None);
+        };
+        let groups = &scope.groups | &scope.routed_groups;
+        let Some(routes) = &scope.routes else {
+            let mut table = convert::groups(state, &groups);
+            rollouts::add(&mut table, state);
+            network::table::adapt_targets(&mut table, state, &self.id);
+            return Ok(sent.complete(table, &scope));
+        };
+
+        // Changes can neither leave out a listener that has lost its certificate, nor put one back in its place.
+        if !self.takes_route_changes || self.certificates.has_lost {
+            return Ok(None);
+        }
+        let table = self.build(state, routes, groups).await?;
+        let changes = sent.complete(table, &scope);
+        Ok(changes.filter(|_| !self.certificates.has_lost))
+    }
+
+    /// Builds a table of `groups` and of the load balancers in `routes`, which is `state` or a part of it.
+    async fn build(
+        &mut self,
+        state: &Arc<ClusterState>,
+        routes: &Arc<ClusterState>,
+        groups: BTreeSet<TargetGroupName>,
+    ) -> Result<Table, Status> {
+        let is_large = routes.listeners.len() + groups.len() > MANY_ROUTES;
+        let (all, own) = (Arc::clone(state), Arc::clone(routes));
+        let mut table = aside_if(is_large, move || {
+            let mut table = convert::groups(&all, &groups);
+            convert::add_listeners(&mut table, &own);
+            convert::add_documents(&mut table, &all)?;
+            rollouts::add(&mut table, &all);
+            sharing::add(&mut table, &all, &own);
             Ok(table)
         })
         .await
         .map_err(|rejection| error::rejected(&rejection))?;
 
         if let Some(sealing) = &self.sealing {
-            self.certificates.add(&mut table, state, sealing).await?;
-            filters::add_secret_headers(&mut table, state, sealing).await?;
-            filters::add_logins(&mut table, state, sealing).await?;
+            self.certificates.add(&mut table, routes, sealing).await?;
+            filters::add_secret_headers(&mut table, routes, sealing).await?;
+            filters::add_logins(&mut table, routes, sealing).await?;
         }
 
-        let (own, node) = (Arc::clone(state), self.id.clone());
+        let (own, node) = (Arc::clone(routes), self.id.clone());
         let finish = move || {
             filters::add_web_acls(&mut table, &own);
             network::table::adapt(&mut table, &own, &node);
             table
         };
-        Ok(aside_if_large(state, finish).await)
+        Ok(aside_if(is_large, finish).await)
     }
 
     async fn receive(&mut self, report: NodeReport) -> Result<(), Status> {
@@ -250,11 +299,11 @@ impl<L: Log> Session<L> {
 }
 
 /// Runs work on a large table on another thread, so that requests and heartbeats do not wait for it.
-async fn aside_if_large<T: Send + 'static>(
-    state: &ClusterState,
+async fn aside_if<T: Send + 'static>(
+    is_large: bool,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> T {
-    if state.listeners.len() + state.target_groups.len() > MANY_ROUTES {
+    if is_large {
         blocking(work).await
     } else {
         work()

@@ -14,7 +14,11 @@ use crate::sealing::{self, Sealing, SealingError};
 
 /// A session's cache of decrypted certificates, so that each table only decrypts new ones.
 #[derive(Debug, Default)]
-pub(super) struct Certificates(BTreeMap<CertificateId, (Arc<Certificate>, lb::Certificate)>);
+pub(super) struct Certificates {
+    opened: BTreeMap<CertificateId, (Arc<Certificate>, lb::Certificate)>,
+    /// Whether the last table lacks a certificate, and therefore possibly a listener.
+    pub(super) has_lost: bool,
+}
 
 impl Certificates {
     /// Adds the certificates that listeners use. A permanently lost key only disables listeners that have no other
@@ -30,11 +34,12 @@ impl Certificates {
             .flat_map(|listener| listener.protocol.certificates())
             .collect();
         let arns = state.arns();
-        let mut before = std::mem::take(&mut self.0);
+        self.opened
+            .retain(|id, _| state.certificates.contains_key(id));
         let (mut lost, mut lost_keys) = (BTreeSet::new(), BTreeSet::new());
         for certificate in used.into_iter().filter_map(|id| state.certificates.get(id)) {
             let arn = arns.certificate(&certificate.id);
-            let known = before.remove(&certificate.id);
+            let known = self.opened.remove(&certificate.id);
             let known = known.filter(|(from, _)| Arc::ptr_eq(from, certificate));
             let opened = match known {
                 Some((_, opened)) => opened,
@@ -59,9 +64,10 @@ impl Certificates {
             };
             table.certificates.push(opened.clone());
             let id = certificate.id.clone();
-            self.0.insert(id, (Arc::clone(certificate), opened));
+            self.opened.insert(id, (Arc::clone(certificate), opened));
         }
-        if !lost.is_empty() {
+        self.has_lost = !lost.is_empty();
+        if self.has_lost {
             error!(certificates = ?lost, "certificates cannot be used; import them again");
         }
         leave_out(table, &lost);

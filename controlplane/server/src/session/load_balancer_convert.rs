@@ -29,37 +29,25 @@ const HOLD_SECONDS: u32 = 60;
 /// Where a task closes its own connections, its target leaves the table long before this extended deadline.
 const DEADLINE_EXTENSION_MILLISECONDS: i64 = 60_000;
 
-/// Builds the full routing table, including the endpoints of all servers.
-pub(super) fn table(state: &ClusterState, servers: Vec<String>) -> lb::Table {
-    let arns = state.arns();
-    let weights = Weights::from_state(state);
-    let mut listeners = Vec::from_iter(state.listeners.values());
+/// Adds the listeners of `routes`, in their order on each port.
+pub(super) fn add_listeners(table: &mut lb::Table, routes: &ClusterState) {
+    let arns = routes.arns();
+    let weights = Weights::from_state(routes);
+    let mut listeners = Vec::from_iter(routes.listeners.values());
     listeners.sort_by_key(|listener| listener.port_rank);
-    lb::Table {
-        revision: state.routing_version,
-        control_plane_id: state.identity.control_plane_id.clone(),
-        listeners: listeners
-            .into_iter()
-            .map(|stored| lb::Listener {
-                idle_timeout_seconds: idle_timeout(state, stored).unwrap_or(0),
-                drops_invalid_headers: stored.protocol.is_http()
-                    && state
-                        .load_balancers
-                        .get(&stored.id.load_balancer)
-                        .is_some_and(|balancer| balancer.settings.drops_invalid_headers()),
-                ..listener(&arns, &weights.in_force(stored))
-            })
-            .flat_map(split_by_transport)
-            .collect(),
-        target_groups: targets::groups(state)
-            .into_iter()
-            .map(|group| target_group(&arns, group))
-            .collect(),
-        servers,
-        region: state.identity.region.clone(),
-        takes_changes: true,
-        ..lb::Table::default()
-    }
+    table.listeners = listeners
+        .into_iter()
+        .map(|stored| lb::Listener {
+            idle_timeout_seconds: idle_timeout(routes, stored).unwrap_or(0),
+            drops_invalid_headers: stored.protocol.is_http()
+                && routes
+                    .load_balancers
+                    .get(&stored.id.load_balancer)
+                    .is_some_and(|balancer| balancer.settings.drops_invalid_headers()),
+            ..listener(&arns, &weights.in_force(stored))
+        })
+        .flat_map(split_by_transport)
+        .collect();
 }
 
 /// Builds a table of only these target groups.

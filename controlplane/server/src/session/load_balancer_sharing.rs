@@ -6,9 +6,10 @@ use roadstead_core::ClusterState;
 use roadstead_core::network::zones;
 use roadstead_proto::lb;
 
-pub(super) fn add(table: &mut lb::Table, state: &ClusterState) {
+/// `routes` has the listeners of the table, and `state` also their neighbours.
+pub(super) fn add(table: &mut lb::Table, state: &ClusterState, routes: &ClusterState) {
     let arns = state.arns();
-    let listeners = state.listeners.values();
+    let listeners = routes.listeners.values();
     let listeners: BTreeMap<_, _> = listeners
         .map(|listener| (arns.listener(&listener.id), listener))
         .collect();

@@ -150,7 +150,8 @@ impl World {
 
     /// Returns until when load balancers are told to hold requests.
     pub(crate) fn paused_until(&self) -> Option<Timestamp> {
-        let groups = targets::groups(&self.state).into_iter();
+        let groups = self.state.target_groups.values();
+        let groups = groups.map(|group| targets::of_group(&self.state, group));
         groups.filter_map(|group| group.paused_until).max()
     }
 

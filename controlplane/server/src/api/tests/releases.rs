@@ -12,6 +12,7 @@ mod removal;
 mod retirement;
 mod retries;
 mod rollbacks;
+mod routing_tables;
 mod sealed;
 mod sites;
 mod variables;

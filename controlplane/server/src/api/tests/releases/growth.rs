@@ -14,16 +14,12 @@ use roadstead_core::state::document::project::Project;
 use roadstead_core::state::keys::ReleaseKey;
 use roadstead_core::state::service::Counts;
 use roadstead_core::state::table::rows_read;
-use roadstead_proto::lb::NodeReport;
 use serde_json::json;
 use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
-use tokio::sync::mpsc;
-use tokio_stream::StreamExt as _;
-use tokio_stream::wrappers::ReceiverStream;
 
 use super::fixture::{File, Fixture};
+use super::routing_tables::connect;
 use crate::clock;
-use crate::session::LoadBalancers;
 use crate::store::document;
 
 #[global_allocator]
@@ -97,7 +93,7 @@ impl Work {
 }
 
 /// A project with its own load balancer on a shared port, and with a secret.
-fn site(number: usize, image: &str, tasks: u32) -> File {
+pub(super) fn site(number: usize, image: &str, tasks: u32) -> File {
     let name = format!("site-{number}");
     let rule = json!({"Priority": 1, "Conditions": [{"Field": "host-header", "Values": [format!("{name}.test")]}],
         "Actions": [{"Type": "forward", "TargetGroupArn": name}]});
@@ -184,34 +180,6 @@ async fn add_sites(fixture: &Fixture, numbers: Range<usize>) {
     tokio::time::timeout(TIMEOUT, sampled).await.unwrap();
 }
 
-/// Opens a load balancer's session, and takes its tables until the returned handle is dropped.
-async fn connect_load_balancer(fixture: &Fixture) -> impl Drop {
-    let api = &fixture.server.api;
-    let (reports, incoming) = mpsc::channel(1);
-    let report = NodeReport {
-        node_id: "lb".to_owned(),
-        shares_ports: true,
-        takes_changes: true,
-        ..NodeReport::default()
-    };
-    reports.send(Ok(report)).await.unwrap();
-
-    let sessions = LoadBalancers::new(
-        &api.node,
-        &api.services.leader_terms,
-        api.services.stop.clone(),
-    );
-    let mut tables = sessions
-        .open(|_| Ok(()), ReceiverStream::new(incoming))
-        .await
-        .unwrap();
-    assert_eq!(tables.next().await.unwrap().base_revision, 0);
-    tokio_util::task::AbortOnDropHandle::new(tokio::spawn(async move {
-        let _reports = reports;
-        while tables.next().await.is_some() {}
-    }))
-}
-
 /// Returns the work of each operation, and how much it may grow.
 async fn measure(fixture: &Fixture, size: usize) -> BTreeMap<String, (Work, f64)> {
     let (server, mut all) = (&fixture.server, BTreeMap::new());
@@ -245,10 +213,8 @@ async fn measure(fixture: &Fixture, size: usize) -> BTreeMap<String, (Work, f64)
 
     let term = server.api.services.leader_terms.current().unwrap();
     let _views = term.network.join(&ContainerInstanceId::new("0".repeat(32)));
-    let load_balancer = connect_load_balancer(fixture).await;
-    // Each size has its own project, so that both have the same history.
-    let release = async |attempt| {
-        let file = site(size - 2, &format!("app:{size}-{attempt}"), 0);
+    let load_balancer = connect(fixture, "lb", true, drop).await;
+    let release = async |file: File| {
         let plan = fixture.submit(file).await.unwrap();
 
         // The fixture's host takes no part, because its own reads would count.
@@ -262,9 +228,21 @@ async fn measure(fixture: &Fixture, size: usize) -> BTreeMap<String, (Work, f64)
         );
         assert_eq!(fixture.get(&plan).await.status(), "SUCCEEDED");
     };
+    // Each size has its own project, so that both have the same history.
+    let work = Work::least_of(3, async |attempt| {
+        release(site(size - 2, &format!("app:{size}-{attempt}"), 0)).await;
+    })
+    .await;
+    all.insert("a release".to_owned(), (work, CONSTANT));
+
+    let work = Work::least_of(3, async |attempt| {
+        release(site(size * 1000 + attempt, "app:1", 0)).await;
+    })
+    .await;
+    // Its name is compared with that of each project, which reads their rows.
     all.insert(
-        "a release".to_owned(),
-        (Work::least_of(3, release).await, CONSTANT),
+        "a new site".to_owned(),
+        (Work { rows: 0, ..work }, CONSTANT),
     );
     all.insert(
         "idle".to_owned(),
