@@ -9,7 +9,7 @@ use crate::state::document::DocumentKind;
 use crate::state::limits::{
     MAX_ACCESS_KEYS, MAX_CERTIFICATES, MAX_ENVIRONMENT_FILES, MAX_LOG_GROUPS, MAX_PARAMETERS,
     MAX_PREVIEWS, MAX_PROJECTS, MAX_ROLES, MAX_SCHEDULES, MAX_SEALED_BYTES, MAX_SECRETS,
-    MAX_UPLOAD_PARTS, MAX_UPLOADED_BYTES, MAX_VOLUMES, preview_of,
+    MAX_UPLOAD_PARTS, MAX_UPLOADED_BYTES, MAX_VOLUMES, apparent_parent,
 };
 use crate::state::secret::Secret;
 
@@ -257,7 +257,7 @@ fn documents(state: &ClusterState, report: &mut Report) {
     let parsed = state
         .documents_of(DocumentKind::Project)
         .take_while(|_| projects * 100 >= MAX_PROJECTS * WARNING_PERCENT);
-    let parents = Vec::from_iter(parsed.map(|(key, text)| (prefix(key), preview_of(text))));
+    let parents = Vec::from_iter(parsed.map(|(key, text)| (prefix(key), apparent_parent(text))));
     let mut clusters = parents
         .iter()
         .filter(|(_, parent)| parent.is_none())
@@ -267,7 +267,7 @@ fn documents(state: &ClusterState, report: &mut Report) {
         "previews",
         MAX_PREVIEWS,
         projects,
-        &mut parents.iter().filter_map(|(_, parent)| parent.as_deref()),
+        &mut parents.iter().filter_map(|(_, parent)| *parent),
     );
 
     for (kind, count) in counts {

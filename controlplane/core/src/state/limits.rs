@@ -47,13 +47,13 @@ struct ProjectKind {
 }
 
 fn is_preview(document: &str) -> bool {
-    preview_of(document).is_some()
+    serde_json::from_str::<ProjectKind>(document).is_ok_and(|kind| kind.preview_of.is_some())
 }
 
-pub(crate) fn preview_of(document: &str) -> Option<String> {
-    serde_json::from_str::<ProjectKind>(document)
-        .ok()?
-        .preview_of
+/// Finds a preview's project without parsing the document. It can be wrong about a damaged one, so it must not decide about a limit.
+pub(crate) fn apparent_parent(document: &str) -> Option<&str> {
+    let (_, rest) = document.split_once(r#""previewOf":"#)?;
+    Some(rest.strip_prefix('"')?.split_once('"')?.0)
 }
 
 impl ClusterState {
@@ -151,13 +151,16 @@ impl ClusterState {
         } else {
             (MAX_PROJECTS, "projects")
         };
-        // The first count avoids parsing.
-        if !self.has_documents(DocumentKind::Project, limit)
-            || self
-                .documents_of(DocumentKind::Project)
+        let count = |is_preview: fn(&str) -> bool| {
+            let documents = self.documents_of(DocumentKind::Project);
+            documents
                 .filter(|(_, text)| is_preview(text) == as_preview)
                 .count()
-                < limit
+        };
+        // Parsing all documents is slow, so it is left until the limit is near.
+        if !self.has_documents(DocumentKind::Project, limit)
+            || count(|text| apparent_parent(text).is_some()) < limit / 10 * 9
+            || count(is_preview) < limit
         {
             return Ok(());
         }
@@ -236,6 +239,19 @@ mod tests {
         state
             .apply(Command::ChangeDocument { id, before, after })
             .map(drop)
+    }
+
+    #[test]
+    fn the_text_of_a_stored_project_shows_its_parent() {
+        for parent in [None, Some("shop")] {
+            let record = project::Project {
+                name: r#""previewOf":"other""#.to_owned(),
+                preview_of: parent.map(str::to_owned),
+                ..project::Project::default()
+            };
+            let text = serde_json::to_string(&record).unwrap();
+            assert_eq!(apparent_parent(&text), parent);
+        }
     }
 
     #[test]
