@@ -27,7 +27,7 @@ use roadstead_proto::secretsmanager::UpdateSecretVersionStageRequest;
 use crate::action::Retag;
 use crate::{Action, Current, Spec};
 pub use confirm::confirm;
-pub use prune::{belongs_to, groups};
+pub use prune::groups;
 pub use remarks::remarks;
 pub use selection::destinations;
 

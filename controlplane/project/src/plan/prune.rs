@@ -270,7 +270,7 @@ pub(super) fn removed_routes(project: &Spec, current: &Current, planned: &[Chang
 
 /// Returns whether a service has the project's tag.
 #[must_use]
-pub fn belongs_to(service: &Service, project: &str) -> bool {
+pub(super) fn belongs_to(service: &Service, project: &str) -> bool {
     let mark = |tag: &&Tag| tag.key.as_deref() == Some(TAG);
     let mark = service.tags.iter().find(mark);
     mark.is_some_and(|tag| tag.value.as_deref() == Some(project))

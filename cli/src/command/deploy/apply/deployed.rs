@@ -7,8 +7,8 @@ use roadstead_base::error::Error;
 use roadstead_client::proto::console::{ListSchedulesRequest, Schedule, schedules_rpc};
 use roadstead_client::proto::ecs::TaskDefinition;
 use roadstead_compose::project::record::Record;
-use roadstead_project::plan::belongs_to;
 
+use super::record;
 use crate::command::deploy::{service, task_definition};
 use crate::command::hosts::cluster;
 
@@ -32,10 +32,18 @@ pub(super) async fn definitions(
     record: &Record,
 ) -> Result<Vec<TaskDefinition>, Error> {
     let mut references = BTreeSet::from_iter(record.project.completed_jobs.values().cloned());
-    if has_cluster(connection).await? {
-        let services = service::all(connection).await?.into_iter();
-        let own = services.filter(|service| belongs_to(service, record.project.name()));
-        references.extend(own.filter_map(|service| service.task_definition));
+    if let Some(name) = &record.project.name
+        && has_cluster(connection).await?
+    {
+        let workloads = record::get(connection, name).await?.workloads.into_iter();
+        let own = workloads.filter(|workload| workload.kind() == "service");
+        let names = Vec::from_iter(own.filter_map(|workload| workload.name));
+        let services = service::describe(connection, &names).await?.services;
+        references.extend(
+            services
+                .into_iter()
+                .filter_map(|service| service.task_definition),
+        );
     }
     if record.names("schedule").next().is_some() {
         let mut schedules = schedules(connection).await?;
