@@ -198,6 +198,8 @@ pub(crate) async fn arns(connection: &Connection) -> Result<Vec<String>, Error> 
         let request = ListServicesRequest {
             cluster,
             next_token,
+            // The default page has only ten.
+            max_results: Some(100),
             ..ListServicesRequest::default()
         };
         let page = connection.call(ecs_rpc::ListServices, &request).await?;
