@@ -3,8 +3,9 @@
 use std::fs;
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
-use nix::unistd::{SysconfVar, sysconf};
+use anyhow::Context;
+use nix::time::clock_getcpuclockid;
+use nix::unistd::Pid;
 
 /// Returns a process's proportional set size (PSS) in KiB.
 pub(crate) fn proportional(pid: i32) -> anyhow::Result<u64> {
@@ -21,23 +22,11 @@ pub(crate) fn anonymous(pid: i32) -> anyhow::Result<u64> {
     amount(pid, "Anonymous:")
 }
 
-/// Returns a process's total user and system CPU time.
+/// Returns a process's total user and system CPU time. Unlike proc(5), its clock does not count in steps of 10 ms.
 pub(crate) fn cpu(pid: i32) -> anyhow::Result<Duration> {
-    let path = format!("/proc/{pid}/stat");
-    let text = fs::read_to_string(&path).with_context(|| format!("cannot read {path}"))?;
-    // The parenthesized name may contain spaces. The times are the 12th and 13th fields after it.
-    let behind = text.rsplit_once(')').map(|(_, behind)| behind);
-    let fields = behind.unwrap_or_default().split_whitespace();
-    let ticks: Vec<u64> = fields
-        .skip(11)
-        .take(2)
-        .filter_map(|field| field.parse().ok())
-        .collect();
-    ensure!(ticks.len() == 2, "{path} has no times");
-    let a_second = sysconf(SysconfVar::CLK_TCK)?.context("the system has no clock tick")?;
-    Ok(Duration::from_secs_f64(
-        ticks.iter().sum::<u64>() as f64 / a_second as f64,
-    ))
+    let clock = clock_getcpuclockid(Pid::from_raw(pid))
+        .with_context(|| format!("process {pid} has no CPU clock"))?;
+    Ok(clock.now()?.into())
 }
 
 pub(crate) fn mebibytes(kibibytes: u64) -> f64 {
