@@ -3,9 +3,11 @@
 //! Each site is a project or a preview from `ctl up`, with its own load balancer, and without tasks. A project and its previews
 //! share a certificate.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, ensure};
@@ -14,15 +16,15 @@ use roadstead_tests::certificate::Authority;
 use roadstead_tests::cluster::Role;
 use roadstead_tests::proto::acm::ImportCertificateRequest;
 use roadstead_tests::proto::ecs::{ListServicesRequest, ListTaskDefinitionsRequest};
-use roadstead_tests::{Cluster, browser, eventually, web};
+use roadstead_tests::{Cluster, binaries, browser, eventually, web};
 
 use crate::process;
 
 const REVISIONS_PER_SITE: usize = 25;
 /// Every project has this many previews, which keeps 2,000 sites below the limit on projects.
 const PREVIEWS: usize = 3;
-/// Three rounds of metrics.
-const IDLE: Duration = Duration::from_secs(30);
+/// One round of metrics.
+const IDLE: Duration = Duration::from_secs(10);
 /// Two rounds of metrics, after which the new sites are quiet.
 const SETTLE: Duration = Duration::from_secs(22);
 
@@ -33,11 +35,60 @@ const SITE: &str = r#"services:
     x-roadstead: {port: 8080}
 "#;
 
+/// The highest acceptable ratios for work on one site, and for a list of all.
+const CONSTANT: f64 = 1.5;
+const LINEAR: f64 = 10.0;
+
+/// The project `small` has two tasks, and `quiet` has none. `N` is the round.
+const COMMANDS: &[(&str, f64)] = &[
+    ("ps -p small", CONSTANT),
+    ("logs small-web", CONSTANT),
+    ("service describe small-web", CONSTANT),
+    ("releases -p small", CONSTANT),
+    ("service update quiet-web --force-new-deployment", CONSTANT),
+    ("env set ROUND=N -p quiet", CONSTANT),
+    ("rollback -p quiet --yes", CONSTANT),
+    ("restart -p quiet", CONSTANT),
+    // These are the new sites.
+    ("down -p new-N --yes", LINEAR),
+    // It searches the action log.
+    ("why small-web", LINEAR),
+    ("status", LINEAR),
+    ("doctor", LINEAR),
+    ("ps --all", LINEAR),
+    ("service list", LINEAR),
+    ("task-definition list", LINEAR),
+];
+
+/// The paths of the console's pages. Each is opened from the overview, whose cost it includes.
+const PAGES: &[&str] = &["", "project/default/small", "service/default/small-web"];
+
+/// A client of boto3, and a call of it.
+const AWS_CALLS: &[(&str, &str, f64)] = &[
+    ("ecs", "list_services()", CONSTANT),
+    ("ecs", "describe_services(services=['small-web'])", CONSTANT),
+    ("ecs", "list_tasks(serviceName='small-web')", CONSTANT),
+    (
+        "ecs",
+        "update_service(service='quiet-web', forceNewDeployment=True)",
+        CONSTANT,
+    ),
+    (
+        "elbv2",
+        "describe_load_balancers(Names=['small'])",
+        CONSTANT,
+    ),
+    ("elbv2", "describe_load_balancers()", LINEAR),
+    ("elbv2", "describe_target_groups()", LINEAR),
+];
+/// One process repeats a call, so that the server's idle time during Python's start counts for little.
+const AWS_ROUNDS: u32 = 10;
+
 /// The milliseconds of CPU time that one operation took.
 struct Figure {
-    name: &'static str,
+    name: String,
     /// The highest ratio between the two sizes that is acceptable.
-    goal: Option<f64>,
+    goal: f64,
     server: f64,
     load_balancer: f64,
 }
@@ -73,12 +124,15 @@ pub(crate) async fn measure(ctl: &Path, sites: usize) -> anyhow::Result<()> {
     );
     for (small, large) in small.iter().zip(&large) {
         let ratio = (large.server + large.load_balancer) / (small.server + small.load_balancer);
-        let goal = small.goal.map_or_else(String::new, |goal| {
-            format!("{goal}{}", if ratio > goal { ", missed" } else { "" })
-        });
+        let verdict = if ratio > small.goal { ", missed" } else { "" };
         println!(
-            "| {} | {:.1} + {:.1} | {:.1} + {:.1} | {ratio:.2} | {goal} |",
-            small.name, small.server, small.load_balancer, large.server, large.load_balancer
+            "| {} | {:.1} + {:.1} | {:.1} + {:.1} | {ratio:.2} | {}{verdict} |",
+            small.name,
+            small.server,
+            small.load_balancer,
+            large.server,
+            large.load_balancer,
+            small.goal
         );
     }
     bench.cluster.finish().await
@@ -164,12 +218,13 @@ impl Bench {
     async fn figures(&self) -> anyhow::Result<Vec<Figure>> {
         let small = "-p small --host small.test";
         self.up("v1", 2, small)?;
+        self.up("v1", 0, "-p quiet --host quiet.small.test")?;
         tokio::time::sleep(SETTLE).await;
         let mut figures = vec![self.idle("idle, for each second").await?];
 
         self.ctl("notify silence *")?;
         self.ctl("notify add webhook http://127.0.0.1:9")?;
-        tokio::time::sleep(SETTLE).await;
+        tokio::time::sleep(SETTLE / 2).await;
         figures.push(self.idle("idle with a notification channel").await?);
         self.ctl("notify delete webhook")?;
 
@@ -181,7 +236,7 @@ impl Bench {
                 .map(drop)
         };
         figures.push(
-            self.time("register a task definition", Some(1.5), 200, &register)
+            self.time("register a task definition", CONSTANT, 200, &register)
                 .await?,
         );
         let page = async |_| {
@@ -200,7 +255,7 @@ impl Bench {
         figures.push(
             self.time(
                 "a page of revisions and one of services",
-                Some(1.5),
+                CONSTANT,
                 200,
                 &page,
             )
@@ -208,10 +263,7 @@ impl Bench {
         );
 
         let up = async |round| self.up(["v2", "v1"][round % 2], 2, small);
-        figures.push(
-            self.time("`ctl up` of two tasks", Some(1.5), 6, &up)
-                .await?,
-        );
+        figures.push(self.time("`ctl up` of two tasks", CONSTANT, 6, &up).await?);
         let site = async |round| {
             self.up(
                 "v1",
@@ -219,36 +271,66 @@ impl Bench {
                 &format!("-p new-{round} --host new-{round}.small.test"),
             )
         };
-        figures.push(self.time("`ctl up` of a new site", None, 3, &site).await?);
-        for round in 0..3 {
-            self.ctl(&format!("down -p new-{round} --yes"))?;
-        }
-
-        for (name, words) in [
-            ("`ctl status`", "status"),
-            ("`ctl doctor`", "doctor"),
-            ("`ctl ps --all`", "ps --all"),
-            ("`ctl task-definition list`", "task-definition list"),
-        ] {
-            // The write keeps the server from reusing a report.
-            let report = async |round| {
-                register(round)
-                    .await
-                    .and_then(|()| self.ctl(words).map(drop))
-            };
-            figures.push(self.time(name, Some(12.0), 3, &report).await?);
-        }
-
-        let overview = async |_| browser::run("overview", &self.cluster.socket(), &[]).await;
         figures.push(
-            self.time("the console's overview", Some(12.0), 3, &overview)
+            self.time("`ctl up` of a new site", CONSTANT, 3, &site)
                 .await?,
         );
+
+        for (words, goal) in COMMANDS {
+            let command = async |round: usize| {
+                // The write keeps the server from reusing a report.
+                if ["status", "doctor"].contains(words) {
+                    register(round).await?;
+                }
+                let numbered = words.replace("=N", &format!("={round}"));
+                self.ctl(&numbered.replace("-N", &format!("-{round}")))
+                    .map(drop)
+            };
+            figures.push(
+                self.time(&format!("`ctl {words}`"), *goal, 3, &command)
+                    .await?,
+            );
+        }
+
+        for path in PAGES {
+            let open = async |_| browser::run("overview", &self.cluster.socket(), &[*path]).await;
+            figures.push(
+                self.time(&format!("console: `#/{path}`"), LINEAR, 1, &open)
+                    .await?,
+            );
+        }
+
+        figures.extend(self.aws_figures().await?);
         Ok(figures)
     }
 
-    async fn idle(&self, name: &'static str) -> anyhow::Result<Figure> {
-        // The server writes its metrics to a file every ten minutes. A short measurement would count that twenty times over.
+    async fn aws_figures(&self) -> anyhow::Result<Vec<Figure>> {
+        let variables: BTreeMap<String, String> =
+            serde_json::from_str(&self.ctl("aws env --output json")?)?;
+        let python = binaries::python_with_boto3()?;
+
+        let mut figures = Vec::new();
+        for (client, call, goal) in AWS_CALLS {
+            let script = format!(
+                "import boto3\nclient = boto3.client('{client}')\nfor _ in range({AWS_ROUNDS}): client.{call}"
+            );
+            let run = async |_| {
+                let status = Command::new(python)
+                    .arg("-c")
+                    .arg(&script)
+                    .envs(&variables)
+                    .status()?;
+                ensure!(status.success(), "boto3: {status}");
+                Ok(())
+            };
+            let name = format!("AWS, {AWS_ROUNDS} times: `{call}`");
+            figures.push(self.time(&name, *goal, 1, &run).await?);
+        }
+        Ok(figures)
+    }
+
+    async fn idle(&self, name: &str) -> anyhow::Result<Figure> {
+        // The server writes its metrics to a file every ten minutes. A short measurement would count that sixty times over.
         let since_flush = || {
             SystemTime::UNIX_EPOCH
                 .elapsed()
@@ -262,21 +344,21 @@ impl Bench {
             tokio::time::sleep(Duration::from_secs(1)).await;
             Ok(())
         };
-        self.time(name, Some(2.0), IDLE.as_secs().try_into()?, &second)
+        self.time(name, 2.0, IDLE.as_secs().try_into()?, &second)
             .await
     }
 
     async fn time(
         &self,
-        name: &'static str,
-        goal: Option<f64>,
+        name: &str,
+        goal: f64,
         rounds: usize,
         operation: &impl AsyncFn(usize) -> anyhow::Result<()>,
     ) -> anyhow::Result<Figure> {
         eprintln!("measuring: {name}");
         let [server, load_balancer] = self.pids.map(process::cpu);
         for round in 0..rounds {
-            operation(round).await.context(name)?;
+            operation(round).await.with_context(|| name.to_owned())?;
         }
 
         let since = |pid, before: anyhow::Result<Duration>| {
@@ -285,7 +367,7 @@ impl Bench {
             )
         };
         Ok(Figure {
-            name,
+            name: name.to_owned(),
             goal,
             server: since(self.pids[0], server)?,
             load_balancer: since(self.pids[1], load_balancer)?,
