@@ -256,7 +256,7 @@ lint:
 	tests/javascript/lint.sh
 	PATH=$$PATH:$(CURDIR)/target/conda/bin:$(CURDIR)/target/python/bin ruff check --cache-dir target/ruff
 	mypy --strict --no-site-packages --disable-error-code import --cache-dir target/mypy packaging/docs packaging/recipes/postgres/db packaging/release
-	mypy --strict --no-site-packages --cache-dir target/mypy/bench tests/bench/peers
+	mypy --strict --no-site-packages --cache-dir target/mypy/bench tests/bench/deploy
 	PATH=$$PATH:$(CURDIR)/target/conda/bin; if command -v actionlint >/dev/null; then actionlint .github/workflows/*.yml packaging/github/*.yml; \
 	    else echo "skipping the check of the workflows: install actionlint, or micromamba"; fi
 	shellcheck .ci/* .github/actions/*/*.sh cli/src/command/hosts/drill/installation/checks.sh controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/{e2e,images}/*/*.sh packaging/*.sh packaging/*/*.sh
@@ -265,20 +265,15 @@ ifneq ($(VAGRANT),no)
 	    VAGRANT_CHECKPOINT_DISABLE=1 vagrant validate --ignore-provider
 endif
 
-# Swarm, Nomad and Kubernetes are installed and started only in a disposable virtual machine.
-peers := $(filter swarm nomad kubernetes,$(or $(SYSTEMS),$(if $(filter peers,$(ONLY)),swarm)))
-setup-peers := $(if $(peers),tests/bench/require-disposable-vm.sh && tests/setup.sh peers)
-
 # The figures of docs/benchmarks.md, or the parts in ONLY. The other bench targets measure one area in more depth.
 bench:
-	$(setup-peers)
 	tests/setup.sh build run test extended bench
 	$(MAKE) build-optimised more="--bin bench"
 	tests/bench/run.sh "$(optimised)" $(ONLY)
 
 # The parts of a server that have no peer to compare with.
 bench-server:
-	$(MAKE) bench ONLY="rest metrics wires console"
+	$(MAKE) bench ONLY="metrics console"
 	$(cargo-optimised) run --locked --profile dist -p roadstead-store --example day_of_metrics
 	cargo bench --locked -p roadstead-core --bench passes
 
@@ -296,7 +291,6 @@ bench-logs:
 # The links between hosts against the plain link, and with SYSTEMS=swarm against Swarm's overlay. The kernel carries them, so
 # nothing is optimised.
 bench-network:
-	$(setup-peers)
 	tests/setup.sh build run test extended bench
 	$(MAKE) build
 	RATE=1gbit tests/bench/network.sh "$(binaries)"

@@ -2,12 +2,12 @@
 # Installs what is missing on a Debian machine, and says what and why. Run as root:
 #
 #   tests/setup.sh MODE...      MODE is any of  compile  build  package  release  macos  run  test  extended  long  fuzz
-#                                               aarch64  emulator  nfs  vagrant  check  bench  peers  applications
+#                                               aarch64  emulator  nfs  vagrant  check  bench  applications
 #
 # What is there already is left alone, also when it came from elsewhere (Docker's containerd, for one). The packages
 # start no daemon, now or at the next boot: Roadstead starts its own containerd, and the tests their own registry.
 #
-# Only `long`, `bench`, `peers` and `applications` require programs from conda-forge. The other modes install them if micromamba is on the path.
+# Only `long`, `bench` and `applications` require programs from conda-forge. The other modes install them if micromamba is on the path.
 set -euo pipefail
 
 export PATH="$PATH:/usr/sbin:/sbin:${CARGO_HOME:-$HOME/.cargo}/bin"
@@ -330,17 +330,8 @@ for_mode() {
             need_program weed seaweedfs=4.18 "stores the PostgreSQL recipe's backups"
             need_browser
             ;;
-        peers)
-            need_command dockerd docker.io "Swarm and its overlay, to compare with"
-            need_program nomad nomad=1.11.3 "the second orchestrator to compare with"
-            need_program kube-apiserver kubernetes-server=1.34.3 "the control plane of the third"
-            need_program kubelet kubernetes-node=1.34.3 "runs its pods"
-            need_command etcd etcd-server "stores its state"
-            need_package containernetworking-plugins "connects its pods"
-            need_program traefik traefik=3.7.1 "the load balancer of all three"
-            ;;
         *)
-            echo "usage: $0 compile|build|package|release|macos|run|test|extended|long|fuzz|aarch64|emulator|nfs|vagrant|check|bench|peers|applications ..." >&2
+            echo "usage: $0 compile|build|package|release|macos|run|test|extended|long|fuzz|aarch64|emulator|nfs|vagrant|check|bench|applications ..." >&2
             exit 2
             ;;
     esac
@@ -406,7 +397,6 @@ install_packages() {
         fi
     done
     [[ " ${packages[*]} " != *" docker.io "* ]] || systemctl --quiet disable docker.socket
-    [[ " ${packages[*]} " != *" etcd-server "* ]] || systemctl --quiet disable etcd
     [[ " ${packages[*]} " != *" podman "* ]] || systemctl --quiet disable podman.{service,socket} podman-restart podman-auto-update.{service,timer}
 }
 

@@ -1,12 +1,8 @@
-"""A Django application with PostgreSQL, Redis, a worker, a migration and a nightly job, on three hosts with an ACME certificate.
-
-It prints how long a code change takes, which `make bench ONLY=projects` reads.
-"""
+"""A Django application with PostgreSQL, Redis, a worker, a migration and a nightly job, on three hosts with an ACME certificate."""
 
 import json
 import os
 import shutil
-import time
 from pathlib import Path
 
 from harness import (
@@ -68,14 +64,9 @@ def deploy():
 def change_the_code(old, new):
     edit("shop/urls.py", old, new)
     run("docker build .")
-    with requests(lambda: (get(), time.monotonic())) as responses:
-        began = time.monotonic()
+    with requests(get) as responses:
         ctl("up")
-        ended = time.monotonic()
-    assert {text for text, _ in responses} == {f"{old} 1", f"{new} 1"}, responses
-    first_new = min(at for text, at in responses if text.startswith(new))
-    last_old = max(at for text, at in responses if text.startswith(old))
-    print(f"{new}: first response {first_new - began:.1f} s, last old response {last_old - began:.1f} s, done {ended - began:.1f} s")
+    assert set(responses) == {f"{old} 1", f"{new} 1"}, responses
 
 
 isolate_builders()

@@ -1,11 +1,9 @@
-//! `make bench`: measures Roadstead's overhead over the underlying tools on this machine, and prints Markdown tables.
+//! `make bench`: measures the control plane and the stores, and prints Markdown tables. tests/bench/deploy measures deployments.
 //!
-//! Each comparison is one interleaved run against the same containerd, so background load affects both sides. Each
-//! figure is a median with its minimum and maximum.
+//! Each comparison is one interleaved run, so background load affects both sides. Each figure is a median with its minimum and maximum.
 
 mod aged;
 mod agents;
-mod bare;
 mod baseline;
 mod commits;
 mod console;
@@ -19,20 +17,13 @@ mod metrics;
 mod network;
 mod placements;
 mod process;
-mod projects;
-mod pulls;
-mod rollouts;
 mod samples;
-mod starts;
-mod wires;
 
-use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 use clap::{Parser, ValueEnum};
-use roadstead_tests::{Cluster, Hosts};
+use roadstead_tests::Cluster;
 
-use crate::bare::Ctr;
 use crate::baseline::compare;
 
 /// Uses the same allocator as `ctl`, because the simulated agents compete for cores with the server under test.
@@ -42,27 +33,15 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// The benchmarks that can be run individually.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Part {
-    Starts,
-    /// A task whose image is not on its host.
-    Pulls,
-    Rollouts,
-    /// Rollouts over two hosts.
-    Hosts,
     Failovers,
     Losses,
     Commits,
     Placements,
     /// A task network of simulated hosts.
     Network,
-    /// A code change to a Django project.
-    Projects,
     Memory,
-    /// A server with 100 agents and no task.
-    Rest,
     /// The samples of 1,000 tasks.
     Metrics,
-    /// gRPC compared with AWS's JSON protocol.
-    Wires,
     /// A browser with 2,000 services.
     Console,
     /// The rate at which the servers store the logs of one host.
@@ -82,16 +61,12 @@ struct Args {
     /// Run only these benchmarks.
     #[arg(long, value_delimiter = ',')]
     only: Vec<Part>,
-    /// An earlier `ctl` to compare rollouts, commits, placements, projects, memory and log intake with.
+    /// An earlier `ctl` to compare commits, placements, memory and log intake with.
     #[arg(long)]
     baseline: Option<PathBuf>,
-    /// How many times to run the benchmarks of pulls, rollouts, commits, projects, memory and log intake, and the failover
-    /// after the placements.
+    /// How many times to run the benchmarks of commits, memory and log intake, and the failover after the placements.
     #[arg(long, default_value_t = 3)]
     rounds: usize,
-    /// The unpacked size of the image to pull.
-    #[arg(long, default_value_t = 1_000)]
-    image_megabytes: usize,
     /// The sites of the smaller aged cluster.
     #[arg(long, default_value_t = 200)]
     sites: usize,
@@ -107,14 +82,6 @@ struct Args {
     /// Additional tasks to place one at a time.
     #[arg(long, default_value_t = 500)]
     decisions: usize,
-    /// How many times to start one container with each method.
-    #[arg(long, default_value_t = 20)]
-    starts: usize,
-    /// How many times to start fifty containers with each method.
-    #[arg(long, default_value_t = 3)]
-    fifties: usize,
-    #[arg(long, default_value_t = 10)]
-    rollouts: usize,
     /// How often the leader of three servers is killed.
     #[arg(long, default_value_t = 50)]
     kills: usize,
@@ -146,36 +113,6 @@ fn main() -> anyhow::Result<()> {
 async fn measure(args: Args) -> anyhow::Result<()> {
     let wanted = |part| args.only.is_empty() || args.only.contains(&part);
     let (baseline, rounds) = (args.baseline.as_deref(), args.rounds);
-    if wanted(Part::Starts) {
-        let cluster = Cluster::start().await?;
-        let ctr = Ctr::new(&cluster)?;
-        starts::one(&cluster.client, &ctr, args.starts).await?;
-        starts::fifty(&cluster.client, &ctr, args.fifties).await?;
-        cluster.finish().await?;
-    }
-    if wanted(Part::Pulls) {
-        pulls::measure(args.image_megabytes, rounds).await?;
-    }
-    if wanted(Part::Rollouts) {
-        compare(baseline, rounds, async |ctl| {
-            let cluster = Cluster::start_binary(ctl, &[]).await?;
-            let figures = rollouts::measure(
-                &cluster.client,
-                Ipv4Addr::LOCALHOST,
-                "one host",
-                args.rollouts,
-            )
-            .await?;
-            cluster.finish().await.map(|()| figures)
-        })
-        .await?;
-    }
-    if wanted(Part::Hosts) {
-        let mut hosts = Hosts::five().await?;
-        let at = hosts.host(0).address();
-        rollouts::measure(&hosts.client()?, at, "two hosts", args.rollouts).await?;
-        hosts.finish().await?;
-    }
     if wanted(Part::Failovers) {
         failovers::measure(args.kills).await?;
     }
@@ -199,17 +136,11 @@ async fn measure(args: Args) -> anyhow::Result<()> {
     if wanted(Part::Network) {
         network::measure(args.network_hosts).await?;
     }
-    if wanted(Part::Projects) {
-        compare(baseline, rounds, projects::measure).await?;
-    }
     if wanted(Part::Memory) {
         compare(baseline, rounds, memory::together).await?;
         compare(baseline, rounds, memory::per_task).await?;
         docker::measure().await?;
         memory::apart().await?;
-    }
-    if wanted(Part::Rest) {
-        memory::with_agents(100).await?;
     }
     if wanted(Part::Metrics) {
         metrics::measure(args.metric_seconds).await?;
@@ -235,9 +166,6 @@ async fn measure(args: Args) -> anyhow::Result<()> {
     }
     if args.only.contains(&Part::Postgres) {
         databases::postgres().await?;
-    }
-    if wanted(Part::Wires) {
-        wires::measure().await?;
     }
     Ok(())
 }

@@ -11,15 +11,16 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use roadstead_tests::cluster::Role;
 use roadstead_tests::leftovers::processes;
+use roadstead_tests::proto::console::WatchServiceRequest;
 use roadstead_tests::web::{WEB, Web};
 use roadstead_tests::{Client, Cluster, Hosts, Process, eventually};
 
-use crate::agents::Agents;
 use crate::baseline::Figures;
-use crate::process::{anonymous, cpu, mebibytes, proportional, resident};
+use crate::process::{anonymous, mebibytes, proportional, resident};
 
 const NAME: &str = "rsbench";
 const DEADLINE: Duration = Duration::from_secs(30);
+const START_DEADLINE: Duration = Duration::from_mins(5);
 /// Time for memory used during startup to be released.
 pub(crate) const REST: Duration = Duration::from_secs(10);
 pub(crate) const ADDED_TASKS: i32 = 50;
@@ -62,7 +63,7 @@ pub(crate) async fn per_task(ctl: &Path) -> anyhow::Result<Figures> {
     Web::start(&cluster.client, 1).await?;
     let before = total().await?;
     cluster.client.scale(WEB, 1 + ADDED_TASKS).await?;
-    crate::starts::wait_for_running(&cluster.client, WEB, 1 + ADDED_TASKS).await?;
+    wait_for_running(&cluster.client, WEB, 1 + ADDED_TASKS).await?;
     let each = (total().await? - before) / f64::from(ADDED_TASKS);
     cluster.finish().await?;
     Ok(vec![(
@@ -118,7 +119,11 @@ async fn at_rest(data: &str) -> anyhow::Result<Figures> {
     ])
 }
 
-async fn wait_for_running(client: &Client, service: &str, count: i32) -> anyhow::Result<()> {
+async fn wait_for_running(
+    client: &Client,
+    service: &str,
+    count: i32,
+) -> anyhow::Result<()> {
     let request = WatchServiceRequest {
         service: Some(service.to_owned()),
         ..WatchServiceRequest::default()
