@@ -39,23 +39,39 @@ impl RemoteRepository {
 
     /// Uploads a blob one chunk at a time.
     pub async fn put_blob(&self, digest: &str, mut source: impl Read) -> io::Result<()> {
-        let upload = async |method, path: &str, body: Vec<u8>| {
-            let request = self.request(method, UPLOADS, path).body(body);
-            send(request).await.map_err(io::Error::other)
-        };
-        let location = header(&upload(Method::POST, "", Vec::new()).await?, "location");
-        let Some((_, id)) = location.as_deref().and_then(|url| url.rsplit_once('/')) else {
-            return Err(io::Error::other("the registry returned no upload location"));
-        };
+        let upload = self.begin_upload().await.map_err(io::Error::other)?;
         loop {
             let mut chunk = Vec::new();
             if source.by_ref().take(CHUNK_BYTES).read_to_end(&mut chunk)? == 0 {
                 break;
             }
-            upload(Method::PATCH, id, chunk).await?;
+            let sent = self.continue_upload(&upload, chunk).await;
+            sent.map_err(io::Error::other)?;
         }
-        upload(Method::PUT, &format!("{id}?digest={digest}"), Vec::new()).await?;
-        Ok(())
+        let finished = self.finish_upload(&upload, digest).await;
+        finished.map_err(io::Error::other)
+    }
+
+    /// Returns the ID of a new upload, whose digest need not be known yet.
+    pub async fn begin_upload(&self) -> Result<String, RepositoryError> {
+        let request = self.request(Method::POST, UPLOADS, "");
+        let location = header(&send(request.body(Vec::new())).await?, "location");
+        match location.as_deref().and_then(|url| url.rsplit_once('/')) {
+            Some((_, id)) => Ok(id.to_owned()),
+            None => Err(RepositoryError::InvalidResponse(
+                "the upload has no location".to_owned(),
+            )),
+        }
+    }
+
+    pub async fn continue_upload(&self, id: &str, chunk: Vec<u8>) -> Result<(), RepositoryError> {
+        let request = self.request(Method::PATCH, UPLOADS, id);
+        send(request.body(chunk)).await.map(drop)
+    }
+
+    pub async fn finish_upload(&self, id: &str, digest: &str) -> Result<(), RepositoryError> {
+        let request = self.request(Method::PUT, UPLOADS, &format!("{id}?digest={digest}"));
+        send(request.body(Vec::new())).await.map(drop)
     }
 
     /// Streams a blob from another repository in one request.

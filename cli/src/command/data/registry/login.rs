@@ -54,13 +54,6 @@ pub(super) async fn run(flags: &Login, connection: &Connection) -> Result<(), Er
     connection.show(&login, |login| login.address().to_owned())
 }
 
-/// Logs Docker in quietly, and returns whether that worked. Installs the CA certificate only as root.
-pub(in crate::command) fn try_docker(login: &RegistryLogin) -> bool {
-    let has_certificate =
-        !nix::unistd::geteuid().is_root() || trust(login, USER_CERTIFICATES).is_ok();
-    has_certificate && log_in("docker", login, Stdio::null).is_ok()
-}
-
 /// Installs the registry's CA certificate, and logs one tool in.
 fn with_tool(tool: &str, login: &RegistryLogin) -> Result<(), Error> {
     let is_desktop = cfg!(target_os = "macos") && tool == "docker";

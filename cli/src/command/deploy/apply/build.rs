@@ -9,6 +9,7 @@ mod context;
 mod export;
 mod ignore;
 mod known_layers;
+mod order;
 mod push;
 mod quiet;
 
@@ -33,7 +34,6 @@ pub(super) struct Built {
     builder: Builder,
     images: Vec<builder::Image>,
     platform: &'static str,
-    is_verbose: bool,
 }
 
 impl Built {
@@ -75,7 +75,6 @@ pub(super) async fn all(
     Ok(Built {
         builder,
         images,
-        is_verbose,
         platform: platform.unwrap_or(platform_of(std::env::consts::ARCH)),
     })
 }
@@ -88,7 +87,6 @@ pub(super) async fn push(
         builder,
         images,
         platform,
-        is_verbose,
     }: &Built,
     is_dry_run: bool,
 ) -> Result<(), Error> {
@@ -96,15 +94,16 @@ pub(super) async fn push(
     if project.is_compose {
         keep_volumes(project, images);
     }
+
     let repositories = repositories(connection).await?;
-    for (build, builder::Image { id, .. }) in project.builds.iter().zip(images) {
+    let mut targets = Vec::new();
+    for (build, image) in project.builds.iter().zip(images) {
         let repository = &build.repository;
         let tag = roadstead_compose::recipe::image_tag(build, platform)
             .map_err(|error| {
                 Error::InvalidInput(format!("cannot read {}: {error}", build.context))
             })?
-            .unwrap_or_else(|| format!("{:.16}", id.trim_start_matches("sha256:")));
-        let name = format!("{}/{repository}", login.address());
+            .unwrap_or_else(|| format!("{:.16}", image.id.trim_start_matches("sha256:")));
         let mut digest = None;
         if repositories.contains(repository) {
             digest = find_digest(connection, repository, &tag).await?;
@@ -117,30 +116,46 @@ pub(super) async fn push(
             )
             .await?;
         }
-        if digest.is_none() && !is_dry_run {
-            let target = push::Target {
-                connection,
-                login: &login,
-                sources: &layer_sources(&project.record, repository),
-                repository,
-                tag: &tag,
-            };
-            Box::pin(builder.push(id, target, *is_verbose)).await?;
-            let missing = || {
-                Error::InvalidInput(format!(
-                    "the image was pushed to {name}, but that is not this cluster's registry"
-                ))
-            };
-            digest = Some(
-                find_digest(connection, repository, &tag)
-                    .await?
-                    .ok_or_else(missing)?,
-            );
-        }
-        let image = digest.map_or_else(
-            || format!("{name}:{tag}"),
-            |digest| format!("{name}@{digest}"),
-        );
+        targets.push(push::Target {
+            image,
+            repository,
+            tag,
+            digest,
+        });
+    }
+
+    let new = Vec::from_iter(targets.iter().filter(|target| target.digest.is_none()));
+    if !new.is_empty() && !is_dry_run {
+        let sources = targets
+            .iter()
+            .flat_map(|target| layer_sources(&project.record, target.repository));
+        let sources = Vec::from_iter(sources);
+        let known = Box::pin(known_layers::find(connection, &login, &sources)).await;
+        let pushed = Box::pin(push::all(*builder, &login, &new, known)).await;
+        pushed.map_err(|error| {
+            let hint = "this machine must reach that address; for a remote cluster, set `aws_bind = \"0.0.0.0:7480\"` on the servers";
+            Error::InvalidInput(format!(
+                "cannot push to {}: {error:#}\nhint: {hint}",
+                login.address()
+            ))
+        })?;
+    }
+
+    for (build, target) in project.builds.iter().zip(targets) {
+        let name = format!("{}/{}", login.address(), target.repository);
+        let image = match target.digest {
+            Some(digest) => format!("{name}@{digest}"),
+            None if is_dry_run => format!("{name}:{}", target.tag),
+            None => {
+                let digest = find_digest(connection, target.repository, &target.tag).await?;
+                let missing = || {
+                    Error::InvalidInput(format!(
+                        "the image was pushed to {name}, but that is not this cluster's registry"
+                    ))
+                };
+                format!("{name}@{}", digest.ok_or_else(missing)?)
+            }
+        };
         let containers = project
             .task_definitions
             .iter_mut()

@@ -18,8 +18,13 @@ pub(in crate::command::deploy::apply) enum Builder {
 }
 
 /// An image in the builder's store.
+#[derive(Clone)]
 pub(super) struct Image {
     pub(super) id: String,
+    /// The uncompressed digests.
+    pub(super) layers: Vec<String>,
+    /// Not set for Docker, whose export keeps it.
+    pub(super) health_check: Option<serde_json::Value>,
     /// The paths of its `VOLUME` instructions.
     pub(super) volumes: Vec<String>,
     /// Its exposed TCP ports.
@@ -65,7 +70,12 @@ impl Builder {
         command
     }
 
-    pub(super) fn run(self, command: &mut Command, is_verbose: bool) -> Result<()> {
+    /// Returns a subcommand's help, which shows what this version supports.
+    pub(super) fn help(self, subcommand: &str) -> String {
+        stdout(self.command(subcommand).arg("--help"))
+    }
+
+    fn run(self, command: &mut Command, is_verbose: bool) -> Result<()> {
         let status = if is_verbose {
             command.status()
         } else {
@@ -245,7 +255,19 @@ impl Builder {
                 .into_iter()
                 .flat_map(serde_json::Map::keys)
         };
+        let layers = description.pointer(match self {
+            Self::Docker | Self::Podman => "/0/RootFS/Layers",
+            Self::Buildah => "/OCIv1/rootfs/diff_ids",
+        });
+        let health_check = description.pointer(match self {
+            Self::Docker | Self::Podman => "/0/Healthcheck",
+            Self::Buildah => "/Docker/config/Healthcheck",
+        });
         Ok(Image {
+            layers: layers
+                .and_then(|layers| serde_json::from_value(layers.clone()).ok())
+                .unwrap_or_default(),
+            health_check: health_check.filter(|check| check.is_object()).cloned(),
             id: description[0]["Id"]
                 .as_str()
                 .unwrap_or(reference)
@@ -270,6 +292,15 @@ fn custom_dockerfile(build: &Build) -> Option<PathBuf> {
     } else {
         file.into()
     })
+}
+
+/// Returns a command's standard output, which is empty if it cannot run.
+pub(super) fn stdout(command: &mut Command) -> String {
+    let output = command.stdout(Stdio::piped()).output();
+    output.map_or_else(
+        |_| String::new(),
+        |output| String::from_utf8_lossy(&output.stdout).into_owned(),
+    )
 }
 
 pub(super) fn private_directory() -> Result<tempfile::TempDir> {

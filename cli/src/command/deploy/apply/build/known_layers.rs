@@ -9,21 +9,30 @@ use futures_util::future::join_all;
 use roadstead_base::connection::Connection;
 use roadstead_client::proto::console::{ListImagesRequest, RegistryLogin, image_registry_rpc};
 use roadstead_client::registry::RemoteRepository;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
-use super::export::{Descriptor, GZIP_LAYER, ZSTD_LAYER, diff_ids};
 use crate::command::data::registry::oci;
 
 /// For each repository.
 const NEWEST_IMAGES: usize = 3;
+const GZIP_LAYER: &str = "application/vnd.oci.image.layer.v1.tar+gzip";
+pub(super) const ZSTD_LAYER: &str = "application/vnd.oci.image.layer.v1.tar+zstd";
 
 /// The repository and the blob of each layer.
 pub(super) type KnownLayers = BTreeMap<String, (String, Descriptor)>;
 
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Descriptor {
+    pub(super) media_type: String,
+    pub(super) digest: String,
+    pub(super) size: u64,
+}
+
 #[derive(Deserialize)]
-struct ImageManifest {
-    config: Descriptor,
-    layers: Vec<Descriptor>,
+pub(super) struct ImageManifest {
+    pub(super) config: Descriptor,
+    pub(super) layers: Vec<Descriptor>,
 }
 
 /// Searches repositories, of which later ones take precedence. An unreadable image only makes the push longer.
@@ -57,8 +66,10 @@ async fn layers(repository: &RemoteRepository, image: &str) -> Option<Vec<(Strin
     let manifest: ImageManifest = serde_json::from_slice(&manifest.content).ok()?;
     let config = repository.blob(&manifest.config.digest).await.ok()?;
     let config = config.map_ok(Vec::from).try_concat().await.ok()?;
+    let config: serde_json::Value = serde_json::from_slice(&config).ok()?;
 
-    let layers = diff_ids(&config).ok()?.into_iter().zip(manifest.layers);
+    let ids = Vec::<String>::deserialize(&config["rootfs"]["diff_ids"]).ok()?;
+    let layers = ids.into_iter().zip(manifest.layers);
     // Docker's own media types do not belong in an OCI manifest.
     let in_oci_form = |(id, blob): (String, Descriptor)| {
         let mut types = [("gzip", GZIP_LAYER), ("zstd", ZSTD_LAYER)].into_iter();
