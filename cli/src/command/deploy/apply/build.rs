@@ -4,6 +4,7 @@
 //! with a hash of its files instead.
 
 mod arguments;
+mod bases;
 mod builder;
 mod context;
 mod export;
@@ -13,7 +14,7 @@ mod order;
 mod push;
 mod quiet;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
@@ -25,9 +26,13 @@ use roadstead_compose::project::Project;
 use roadstead_compose::project::record::Record;
 use roadstead_core::state::document::project::WEB_PORTS;
 
+use self::bases::Bases;
 pub(super) use self::builder::Builder;
+use self::builder::Job;
 use super::colocation;
 use crate::command::deploy::apply::record;
+
+const CONCURRENT_BUILDS: usize = 4;
 
 /// The images of a project, in the order of its builds.
 pub(super) struct Built {
@@ -61,20 +66,37 @@ pub(super) async fn all(
     is_verbose: bool,
 ) -> Result<Built, Error> {
     let builder = builder.map_or_else(Builder::detect, Ok)?;
-    let mut ignore_files = Vec::new();
-    for build in &project.builds {
-        let checked = context::check(build, builder, &project.boundary);
-        ignore_files.push(checked.map_err(|problem| {
-            Error::InvalidInput(format!("cannot build {}: {problem}", build.repository))
-        })?);
-    }
+    let has_buildkit =
+        builder == Builder::Docker && builder.help("build").contains("docker buildx");
     let platform = foreign_platform(connection).await?;
-    let images = Result::<Vec<_>, _>::from_iter(project.builds.iter().zip(&ignore_files).map(
-        |(build, ignore_file)| builder.build(build, platform, ignore_file.as_deref(), is_verbose),
-    ))?;
+    let (mut jobs, mut bases) = (Vec::new(), Vec::new());
+    for build in &project.builds {
+        let ignore_file = context::check(build, builder, &project.boundary).map_err(|problem| {
+            Error::InvalidInput(format!("cannot build {}: {problem}", build.repository))
+        })?;
+        bases.push(Bases::new(build, builder.read_dockerfile(build).as_deref()));
+        jobs.push(Job {
+            build,
+            default_platform: platform,
+            ignore_file,
+            is_verbose,
+        });
+    }
+
+    // Only BuildKit runs a step once for concurrent builds. The others would cache two results, and mix them up in the next run.
+    let waits_for = |later: usize, earlier: usize| {
+        bases[later].may_use(jobs[earlier].build)
+            || (!has_buildkit && bases[later].overlaps(&bases[earlier]))
+    };
+    let limit = if is_verbose { 1 } else { CONCURRENT_BUILDS };
+    let mut images = BTreeMap::new();
+    for round in order::rounds(jobs.len(), limit, waits_for) {
+        let together = Vec::from_iter(round.iter().map(|index| &jobs[*index]));
+        images.extend(round.into_iter().zip(builder.build_together(&together)?));
+    }
     Ok(Built {
         builder,
-        images,
+        images: images.into_values().collect(),
         platform: platform.unwrap_or(platform_of(std::env::consts::ARCH)),
     })
 }

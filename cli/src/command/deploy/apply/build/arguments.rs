@@ -51,7 +51,7 @@ fn names(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Splits a Dockerfile into instructions, each with its continuation lines and its here-document.
-fn instructions(dockerfile: &str) -> Vec<String> {
+pub(super) fn instructions(dockerfile: &str) -> Vec<String> {
     let (mut all, mut continues, mut terminator) = (Vec::<String>::new(), false, None);
     for line in dockerfile.split_inclusive('\n') {
         match all.last_mut().filter(|_| continues || terminator.is_some()) {

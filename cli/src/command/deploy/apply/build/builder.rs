@@ -1,8 +1,9 @@
 //! Runs docker, podman or buildah. Their output goes to standard error, on request or after a failure.
 
+use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::{fs, io};
+use std::{fs, io, thread};
 
 use anyhow::{Context as _, Result, ensure};
 use roadstead_base::error::Error;
@@ -29,6 +30,15 @@ pub(super) struct Image {
     pub(super) volumes: Vec<String>,
     /// Its exposed TCP ports.
     pub(super) ports: Vec<u16>,
+}
+
+/// One build of a project, with what the builder needs for it.
+pub(super) struct Job<'a> {
+    pub(super) build: &'a Build,
+    pub(super) default_platform: Option<&'a str>,
+    /// Replaces the content of the context's `.dockerignore`.
+    pub(super) ignore_file: Option<String>,
+    pub(super) is_verbose: bool,
 }
 
 impl Builder {
@@ -75,11 +85,11 @@ impl Builder {
         stdout(self.command(subcommand).arg("--help"))
     }
 
-    fn run(self, command: &mut Command, is_verbose: bool) -> Result<()> {
-        let status = if is_verbose {
+    fn run(self, command: &mut Command, job: &Job<'_>) -> Result<()> {
+        let status = if job.is_verbose {
             command.status()
         } else {
-            super::quiet::run(command)
+            super::quiet::run(command, &job.build.repository)
         };
         let status = status.with_context(|| format!("cannot run {}", self.program()))?;
         ensure!(status.success(), "{} failed ({status})", self.program());
@@ -101,15 +111,34 @@ impl Builder {
         }
     }
 
-    /// `ignore_file` replaces the content of the context's `.dockerignore`.
-    pub(super) fn build(
-        self,
-        build: &Build,
-        default_platform: Option<&str>,
-        ignore_file: Option<&str>,
-        is_verbose: bool,
-    ) -> Result<Image> {
-        eprintln!("building {} with {}", build.repository, self.program());
+    /// Returns `None` if the context is remote, or its Dockerfile is not UTF-8.
+    pub(super) fn read_dockerfile(self, build: &Build) -> Option<String> {
+        let inline = build.inline_dockerfile.clone();
+        inline.or_else(|| fs::read_to_string(self.local_dockerfile(build)?).ok())
+    }
+
+    fn local_dockerfile(self, build: &Build) -> Option<PathBuf> {
+        let mut paths = self.dockerfiles(build).into_iter();
+        paths.find(|path| path.is_absolute() && path.is_file())
+    }
+
+    /// Runs builds at the same time. After a failure, it still waits for the others, so that none outlives `ctl`.
+    pub(super) fn build_together(self, jobs: &[&Job<'_>]) -> Result<Vec<Image>> {
+        for job in jobs {
+            eprintln!("building {} with {}", job.build.repository, self.program());
+        }
+        thread::scope(|scope| {
+            let threads =
+                Vec::from_iter(jobs.iter().map(|job| scope.spawn(move || self.build(job))));
+            threads
+                .into_iter()
+                .map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
+                .collect()
+        })
+    }
+
+    fn build(self, job: &Job<'_>) -> Result<Image> {
+        let build = job.build;
         let scratch = private_directory()?;
         let (id_file, inline_file) = (scratch.path().join("id"), scratch.path().join("Dockerfile"));
         let mut command = self.command("build");
@@ -127,7 +156,7 @@ impl Builder {
         if self != Self::Docker && self.key_cache_by_arguments(build, &inline_file, &mut command)? {
             dockerfile = Some(inline_file.clone());
         }
-        if let Some(patterns) = ignore_file {
+        if let Some(patterns) = &job.ignore_file {
             eprintln!("note: the build omits the paths that the project mounts for writing");
             let path = scratch.path().join("Dockerfile.dockerignore");
             fs::write(&path, patterns)?;
@@ -152,7 +181,7 @@ impl Builder {
             build
                 .platform
                 .as_deref()
-                .or(default_platform)
+                .or(job.default_platform)
                 .map(|platform| format!("--platform={platform}")),
         );
         command
@@ -167,11 +196,10 @@ impl Builder {
             record::random_hex()?
         );
         command.args((self == Self::Docker).then(|| format!("--tag={own_tag}")));
-        self.run(
-            command.arg("--iidfile").arg(&id_file).arg(&build.context),
-            is_verbose,
-        )
-        .with_context(|| format!("cannot build {}, so nothing was changed", build.repository))?;
+        command.arg("--iidfile").arg(&id_file).arg(&build.context);
+        self.run(&mut command, job).with_context(|| {
+            format!("cannot build {}, so nothing was changed", build.repository)
+        })?;
         if self != Self::Docker {
             return self.inspect(
                 fs::read_to_string(id_file)
@@ -197,16 +225,7 @@ impl Builder {
         path: &Path,
         command: &mut Command,
     ) -> Result<bool> {
-        let original = self
-            .dockerfiles(build)
-            .into_iter()
-            .find(|path| path.is_absolute() && path.is_file());
-        let Some(text) = build
-            .inline_dockerfile
-            .clone()
-            .or_else(|| fs::read_to_string(original.as_ref()?).ok())
-        else {
-            // The context is remote, or its Dockerfile is not UTF-8.
+        let Some(text) = self.read_dockerfile(build) else {
             command.args(
                 build
                     .flags
@@ -221,6 +240,7 @@ impl Builder {
         };
         fs::write(path, rewritten)?;
         // The builder would not find an ignore file that is named after the original.
+        let original = self.local_dockerfile(build);
         let mut beside = original.iter().flat_map(|path| {
             ["containerignore", "dockerignore"].map(|suffix| path.with_added_extension(suffix))
         });

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Read as _, Write as _};
 use std::process::{Command, ExitStatus, Stdio};
+use std::sync::Mutex;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
@@ -14,7 +15,10 @@ const MAX_LINE_BYTES: u64 = 4096;
 const LOG_INTERVAL: Duration = Duration::from_secs(20);
 const REDRAW_INTERVAL: Duration = Duration::from_millis(100);
 
-pub(super) fn run(command: &mut Command) -> io::Result<ExitStatus> {
+/// Of concurrent builds, the one that holds this shows its progress, until it ends.
+static PROGRESS_LINE: Mutex<()> = Mutex::new(());
+
+pub(super) fn run(command: &mut Command, name: &str) -> io::Result<ExitStatus> {
     let (reader, writer) = io::pipe()?;
     let mut child = command.stdout(writer.try_clone()?).stderr(writer).spawn()?;
     // The command holds the pipe's other end, which must close for the reader to end.
@@ -41,6 +45,7 @@ pub(super) fn run(command: &mut Command) -> io::Result<ExitStatus> {
         LOG_INTERVAL
     };
     let (mut lines, began, mut shown) = (VecDeque::<String>::new(), Instant::now(), Instant::now());
+    let mut progress_line = None;
     loop {
         match receiver.recv_timeout(REDRAW_INTERVAL) {
             Ok(line) if line.is_empty() => {}
@@ -51,10 +56,11 @@ pub(super) fn run(command: &mut Command) -> io::Result<ExitStatus> {
         }
         lines.drain(..lines.len().saturating_sub(MAX_LINES));
 
-        if shown.elapsed() >= interval {
+        progress_line = progress_line.or_else(|| PROGRESS_LINE.try_lock().ok());
+        if progress_line.is_some() && shown.elapsed() >= interval {
             shown = Instant::now();
             let newest = terminal::line(lines.back().map_or("", String::as_str));
-            let text = format!("  {} s: {newest:.100}", began.elapsed().as_secs());
+            let text = format!("  {name}, {} s: {newest:.100}", began.elapsed().as_secs());
             match is_terminal {
                 true => write!(io::stderr(), "\r\x1b[K\x1b[?7l{text}\x1b[?7h")?,
                 false => eprintln!("{text}"),
@@ -62,12 +68,17 @@ pub(super) fn run(command: &mut Command) -> io::Result<ExitStatus> {
         }
     }
 
-    if is_terminal {
-        write!(io::stderr(), "\r\x1b[K")?;
-    }
     let status = child.wait()?;
+    // The lock keeps the output of other builds out of this one's.
+    let mut stderr = io::stderr().lock();
+    if is_terminal {
+        write!(stderr, "\r\x1b[K")?;
+    }
     if !status.success() {
-        lines.iter().for_each(|line| eprintln!("{line}"));
+        writeln!(stderr, "the build of {name} failed:")?;
+        for line in &lines {
+            writeln!(stderr, "{line}")?;
+        }
     }
     Ok(status)
 }
