@@ -246,6 +246,7 @@ for_mode() {
             need_program cosign 'cosign>=3' "signs them"
             compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || add postgresql "stands in for RDS"
             need_docker_root
+            need_command jq jq "reads the registry's certificate in the workflow for users"
             need_library moto.server 'moto[server]==5.2.7' "simulates AWS for the import and Terraform tests"
             need_library cfnlint cfn-lint==1.64.0 "has the schemas of CloudFormation's resource types"
             need_aws_provider 6.46.0

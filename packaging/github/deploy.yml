@@ -43,6 +43,16 @@ jobs:
           base64 -d <<<"${CREDENTIALS:?}" | tar -xz -C "$RUNNER_TEMP"
           echo "ROADSTEAD_CONTEXT=$RUNNER_TEMP/github/context.toml" >>"$GITHUB_ENV"
 
+      - name: Let Docker read the build cache
+        if: github.event.action != 'closed'
+        # Without the registry's CA certificate, the build is only slower.
+        continue-on-error: true
+        run: |
+          login=$(ctl registry login --output json)
+          directory=/etc/docker/certs.d/$(jq -r .address <<<"$login")
+          sudo -n mkdir -p "$directory"
+          jq -r .authority <<<"$login" | sudo -n tee "$directory/roadstead.crt" >/dev/null
+
       - name: Deploy main
         if: github.event_name == 'push'
         run: ctl up --builder docker | tee >(sed 's/^/    /' >>"$GITHUB_STEP_SUMMARY")

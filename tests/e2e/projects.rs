@@ -123,6 +123,18 @@ async fn every_builder_deploys_what_its_inputs_say() -> anyhow::Result<()> {
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
+async fn services_and_previews_mount_the_layers_that_they_share() -> anyhow::Result<()> {
+    run("layers", 1, &[]).await
+}
+
+#[tokio::test]
+#[ignore = "installs Debian 13's Docker: `make test-long`"]
+async fn a_fresh_runner_rebuilds_and_sends_no_dependencies() -> anyhow::Result<()> {
+    run("fresh_runner", 1, &[]).await
+}
+
+#[tokio::test]
+#[ignore = "needs root: `make test-extended`"]
 async fn services_sleep_complete_and_time_out() -> anyhow::Result<()> {
     run("dormancy", 1, &[]).await
 }

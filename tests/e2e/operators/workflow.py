@@ -70,6 +70,9 @@ publish("client")
 run("bash -eo pipefail", stdin=GUIDE[0].replace("https://10.0.0.11:7443", query("status")["members"][0]["endpoint"]))
 isolate_builders()
 install_docker_client()
+# The test runs as root.
+project("bin", {"sudo": '#!/bin/sh\nshift\nexec "$@"\n'})
+os.chmod("sudo", 0o755)
 project("shop", {"compose.yaml": COMPOSE, "Dockerfile": DOCKERFILE, "bin/.keep": ""})
 run(f"strip -o bin/sample-service {shutil.which('sample-service')}")
 shutil.copy(shutil.which("busybox"), "bin/cp")
@@ -77,6 +80,7 @@ shutil.copy(shutil.which("busybox"), "bin/cp")
 DEBUG = "ctl cp Dockerfile web:/one; ctl exec web -- cp /one /two; ctl cp web:/two ~/two; cmp Dockerfile ~/two; ctl logs | grep 'main serves'"
 with docker_engine(trusts_registry=False):
     contains(job("push", then=DEBUG), "https://shop.test/")
+    assert list(Path("/etc/docker/certs.d").glob("*/roadstead.crt"))
     for action in ("opened", "synchronize"):
         edit("Dockerfile", "VERSION=", f"VERSION={action}-")
         contains(job("pull_request", action), "https://pr-7.shop.test/")

@@ -54,6 +54,13 @@ pub(super) async fn run(flags: &Login, connection: &Connection) -> Result<(), Er
     connection.show(&login, |login| login.address().to_owned())
 }
 
+/// Logs a builder in quietly, and returns whether that worked. Only root can install the CA certificate for Docker.
+pub(in crate::command) fn try_tool(tool: &str, login: &RegistryLogin) -> bool {
+    let can_install = tool != "docker" || nix::unistd::geteuid().is_root();
+    let has_certificate = !can_install || trust(login, USER_CERTIFICATES).is_ok();
+    has_certificate && log_in(tool, login, Stdio::null).is_ok()
+}
+
 /// Installs the registry's CA certificate, and logs one tool in.
 fn with_tool(tool: &str, login: &RegistryLogin) -> Result<(), Error> {
     let is_desktop = cfg!(target_os = "macos") && tool == "docker";

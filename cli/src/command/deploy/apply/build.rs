@@ -1,11 +1,12 @@
 //! Builds a project's images with the user's own tool, and pushes them to the cluster's registry.
 //!
-//! An image is tagged with its ID, so one that the registry already has is not pushed again. A recipe's image is tagged
+//! An image is tagged with a hash, so one that the registry already has is not pushed again. A recipe's image is tagged
 //! with a hash of its files instead.
 
 mod arguments;
 mod bases;
 mod builder;
+mod cache;
 mod context;
 mod export;
 mod ignore;
@@ -61,9 +62,10 @@ impl Built {
 
 pub(super) async fn all(
     connection: &Connection,
-    project: &Project,
+    project: &mut Project,
     builder: Option<Builder>,
     is_verbose: bool,
+    is_dry_run: bool,
 ) -> Result<Built, Error> {
     let builder = builder.map_or_else(Builder::detect, Ok)?;
     let has_buildkit =
@@ -79,8 +81,28 @@ pub(super) async fn all(
             build,
             default_platform: platform,
             ignore_file,
+            cache: Vec::new(),
+            has_buildkit,
             is_verbose,
         });
+    }
+
+    for (job, bases) in jobs.iter_mut().zip(&bases) {
+        // Podman and Buildah would store every stage.
+        let has_cache = has_buildkit || (builder != Builder::Docker && bases.stages.len() == 1);
+        if has_cache && cache::is_automatic(job.build) && cache::is_cold(builder, job.build) {
+            let has_cluster = project.cluster.is_none();
+            let record = &mut project.record;
+            let flags = cache::flags(
+                connection,
+                builder,
+                job.build,
+                record,
+                has_cluster,
+                is_dry_run,
+            );
+            job.cache = Box::pin(flags).await?;
+        }
     }
 
     // Only BuildKit runs a step once for concurrent builds. The others would cache two results, and mix them up in the next run.
@@ -125,7 +147,7 @@ pub(super) async fn push(
             .map_err(|error| {
                 Error::InvalidInput(format!("cannot read {}: {error}", build.context))
             })?
-            .unwrap_or_else(|| format!("{:.16}", image.id.trim_start_matches("sha256:")));
+            .unwrap_or_else(|| format!("{:.16}", image.hash));
         let mut digest = None;
         if repositories.contains(repository) {
             digest = find_digest(connection, repository, &tag).await?;
@@ -135,6 +157,7 @@ pub(super) async fn push(
                 &mut project.record,
                 project.cluster.is_none(),
                 repository,
+                None,
             )
             .await?;
         }
@@ -220,6 +243,7 @@ pub(super) async fn create_repository(
     record: &mut Record,
     has_cluster: bool,
     name: &str,
+    lifecycle_policy: Option<&str>,
 ) -> Result<(), Error> {
     if repositories(connection).await?.contains(name) {
         return Ok(());
@@ -232,6 +256,7 @@ pub(super) async fn create_repository(
     let request = PutRepositoryRequest {
         name: Some(name.to_owned()),
         create: Some(true),
+        lifecycle_policy: lifecycle_policy.map(str::to_owned),
         cluster: record::delegate(record, connection),
         ..Default::default()
     };

@@ -77,6 +77,7 @@ pub(in crate::command) async fn run(
             &mut project.record,
             project.cluster.is_none(),
             repository,
+            None,
         ))
         .await?;
     }

@@ -172,9 +172,10 @@ pub(in crate::command) async fn run(connection: &Connection, mut up: Up) -> Resu
         }
         let built = Box::pin(build::all(
             &connection,
-            &project,
+            &mut project,
             up.builder,
             up.flags.follow.verbose,
+            up.flags.dry_run,
         ))
         .await?;
         if needs_port {

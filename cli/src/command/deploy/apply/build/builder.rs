@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 use std::{fs, io, thread};
 
 use anyhow::{Context as _, Result, ensure};
+use ring::digest::{SHA256, digest};
 use roadstead_base::error::Error;
 use roadstead_compose::project::Build;
 
@@ -22,6 +23,8 @@ pub(in crate::command::deploy::apply) enum Builder {
 #[derive(Clone)]
 pub(super) struct Image {
     pub(super) id: String,
+    /// Equal for builds that have the same result.
+    pub(super) hash: String,
     /// The uncompressed digests.
     pub(super) layers: Vec<String>,
     /// Not set for Docker, whose export keeps it.
@@ -38,6 +41,9 @@ pub(super) struct Job<'a> {
     pub(super) default_platform: Option<&'a str>,
     /// Replaces the content of the context's `.dockerignore`.
     pub(super) ignore_file: Option<String>,
+    /// The flags for the registry's build cache.
+    pub(super) cache: Vec<String>,
+    pub(super) has_buildkit: bool,
     pub(super) is_verbose: bool,
 }
 
@@ -63,7 +69,7 @@ impl Builder {
         })
     }
 
-    fn program(self) -> &'static str {
+    pub(super) fn program(self) -> &'static str {
         match self {
             Self::Docker => "docker",
             Self::Podman => "podman",
@@ -148,6 +154,12 @@ impl Builder {
             // The OCI format has no HEALTHCHECK.
             Self::Podman | Self::Buildah => command.args(["--layers", "--format=docker"]),
         };
+        if job.has_buildkit {
+            // The containerd image store compresses layers during the build, by default with gzip. The classic one ignores this.
+            command.arg("--output=type=docker,compression=zstd");
+            let inline_cache = "--build-arg=BUILDKIT_INLINE_CACHE=1";
+            command.args(super::cache::is_automatic(build).then_some(inline_cache));
+        }
         let mut dockerfile = custom_dockerfile(build);
         if let Some(content) = &build.inline_dockerfile {
             fs::write(&inline_file, content)?;
@@ -197,9 +209,14 @@ impl Builder {
         );
         command.args((self == Self::Docker).then(|| format!("--tag={own_tag}")));
         command.arg("--iidfile").arg(&id_file).arg(&build.context);
-        self.run(&mut command, job).with_context(|| {
-            format!("cannot build {}, so nothing was changed", build.repository)
-        })?;
+
+        // Docker's classic image store leaves the steps that it has imported out of the new image's cache. A second run has them
+        // all in its own store, and takes about a second.
+        if job.cache.is_empty() || !self.run_with_cache(&command, job) || self == Self::Docker {
+            self.run(&mut command, job).with_context(|| {
+                format!("cannot build {}, so nothing was changed", build.repository)
+            })?;
+        }
         if self != Self::Docker {
             return self.inspect(
                 fs::read_to_string(id_file)
@@ -216,6 +233,25 @@ impl Builder {
                 .status(),
         );
         image
+    }
+
+    /// Runs a build with the registry's cache, and returns whether it succeeded. The cache may be the cause of a failure.
+    fn run_with_cache(self, plain: &Command, job: &Job<'_>) -> bool {
+        let mut command = self.command("build");
+        command.args(&job.cache).args(plain.get_args().skip(1));
+        command.envs(
+            plain
+                .get_envs()
+                .filter_map(|(name, value)| Some((name, value?))),
+        );
+        let is_built = self.run(&mut command, job).is_ok();
+        if !is_built {
+            eprintln!(
+                "building {} again, without the registry's cache",
+                job.build.repository
+            );
+        }
+        is_built
     }
 
     /// Writes a Dockerfile whose cached layers depend on the build arguments to `path`, and returns whether one was needed.
@@ -250,7 +286,7 @@ impl Builder {
         Ok(true)
     }
 
-    fn inspect(self, reference: &str) -> Result<Image> {
+    pub(super) fn inspect(self, reference: &str) -> Result<Image> {
         let output = self
             .command("inspect")
             .args(["--type=image", reference.trim_start_matches("sha256:")])
@@ -283,15 +319,22 @@ impl Builder {
             Self::Docker | Self::Podman => "/0/Healthcheck",
             Self::Buildah => "/Docker/config/Healthcheck",
         });
+        let id = description[0]["Id"].as_str().unwrap_or(reference);
+        let hash = match self {
+            // Docker's ID covers the image's cache, whose order varies.
+            Self::Docker => {
+                let content = serde_json::json!([config, layers, description[0]["Architecture"]]);
+                hex::encode(digest(&SHA256, content.to_string().as_bytes()))
+            }
+            Self::Podman | Self::Buildah => id.trim_start_matches("sha256:").to_owned(),
+        };
         Ok(Image {
+            id: id.to_owned(),
+            hash,
             layers: layers
                 .and_then(|layers| serde_json::from_value(layers.clone()).ok())
                 .unwrap_or_default(),
             health_check: health_check.filter(|check| check.is_object()).cloned(),
-            id: description[0]["Id"]
-                .as_str()
-                .unwrap_or(reference)
-                .to_owned(),
             volumes: keys("Volumes").cloned().collect(),
             ports: keys("ExposedPorts")
                 .filter_map(|port| port.trim_end_matches("/tcp").parse().ok())
