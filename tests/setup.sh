@@ -327,6 +327,12 @@ for_mode() {
             need_command rg ripgrep "the peer for log searches"
             need_command zstd zstd "the peer for the size of logs"
             need_command iperf3 iperf3 "measures the links between hosts"
+            need_command tc iproute2 "limits their rate"
+            need_command podman podman "builds and pushes the image that is deployed"
+            need_command docker-registry docker-registry "the registry of the deployment to compare with"
+            need_command ctr containerd "pulls and starts its containers"
+            need_library pip pip "downloads the image's Python packages"
+            [ "${BUILDER-}" != docker ] || need_docker_root
             need_cdk
             need_program weed seaweedfs=4.18 "stores the PostgreSQL recipe's backups"
             need_browser
