@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use containerd_client::services::v1::ApplyRequest;
 use containerd_client::services::v1::diff_client::DiffClient;
@@ -16,6 +16,7 @@ use containerd_client::types::Mount;
 use nix::unistd::syncfs;
 use oci_spec::image::Descriptor;
 use tonic::{Code, Request};
+use tracing::debug;
 
 use super::client::{Client, ContainerdError, Lease, Tolerate, answer};
 use super::image::{ImageError, to_containerd};
@@ -24,6 +25,7 @@ pub(super) const SNAPSHOTTER: &str = "overlayfs";
 
 /// A layer may be large, and the disk slow.
 const APPLY_DEADLINE: Duration = Duration::from_secs(3600);
+const SYNC_PAUSE: Duration = Duration::from_millis(500);
 
 impl Client {
     pub(super) async fn has_snapshot(&self, name: &str) -> Result<bool, ContainerdError> {
@@ -99,10 +101,18 @@ impl Client {
         let key = format!("unpack-{:016x}-{name}", rand::random::<u64>());
         let prepared = Self::leased(self.request(preparation(&key, parent)), lease);
         let mounts = self.prepare(prepared).await?;
-        let directory = layers(&mounts).into_iter().next();
+        let directory = layers(&mounts).into_iter().next().unwrap_or_default();
         let unpacked = async {
-            self.apply(layer, diff_id, mounts).await?;
-            sync(directory.unwrap_or_default()).await
+            let began = Instant::now();
+            tokio::select! {
+                applied = self.apply(layer, diff_id, mounts) => applied?,
+                error = keep_syncing(&directory) => return Err(error),
+            }
+            let extraction = began.elapsed();
+            sync(directory).await?;
+            let (size, total) = (layer.size(), began.elapsed());
+            debug!(diff_id, size, ?extraction, ?total, "unpacked a layer");
+            Ok(())
         };
         if let Err(error) = unpacked.await {
             self.remove_snapshot(&key).await?;
@@ -152,6 +162,16 @@ impl Client {
     ) -> Result<Vec<Mount>, ContainerdError> {
         let mut snapshots = SnapshotsClient::new(self.channel());
         Ok(answer(snapshots.prepare(request).await)?.mounts)
+    }
+}
+
+/// Writes a large layer's files to the disk during their extraction, so that little is left for the sync after it.
+async fn keep_syncing(layer: &Path) -> ImageError {
+    loop {
+        tokio::time::sleep(SYNC_PAUSE).await;
+        if let Err(error) = sync(layer.to_owned()).await {
+            return error;
+        }
     }
 }
 
