@@ -27,7 +27,7 @@ pub(crate) struct Follow {
     /// Do not wait for the rollout to finish.
     #[arg(long)]
     no_wait: bool,
-    /// Also wait until the old tasks have stopped.
+    /// Also wait until the old tasks have stopped, and new tasks without a health check have run for 40 seconds.
     ///
     /// By default, the command returns when the new tasks have taken over, and the old ones stop in the background.
     #[arg(long, conflicts_with = "no_wait")]

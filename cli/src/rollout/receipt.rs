@@ -77,7 +77,7 @@ impl Receipt {
             comparison: progress::comparison(view, &rollout.deployment).cloned(),
             urls: view.urls.clone(),
             warnings: counted.warnings,
-            retiring: view.verdict() == "RETIRING",
+            retiring: view.verdict() == "RETIRING" && view.receipts.len() > 1,
             replaced_by: service
                 .and_then(|service| progress::successor(service, &rollout.deployment))
                 .and_then(|next| next.id.clone()),

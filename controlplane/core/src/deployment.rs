@@ -26,6 +26,7 @@ pub mod losses;
 mod pass;
 mod placement;
 pub mod prefetch;
+pub(crate) mod probation;
 pub mod provisioning;
 mod queue;
 mod rebalance;

@@ -12,7 +12,7 @@ use crate::state::service::{Service, ServiceLoadBalancer};
 use crate::state::task::{DesiredStatus, HealthStatus, LastStatus, TargetHealth, Task};
 
 /// How long a task with no load balancer or health check must run before it counts towards the minimum healthy percent.
-const PROBATION: Duration = Duration::from_secs(40);
+pub(crate) const PROBATION: Duration = Duration::from_secs(40);
 /// The same with a minimum ready time, for which a deployment keeps its old tasks anyway.
 const SHORT_PROBATION: Duration = Duration::from_secs(2);
 

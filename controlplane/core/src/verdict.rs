@@ -9,6 +9,7 @@ mod monitor;
 use std::time::Duration;
 
 use crate::deployment::evidence::Evidence;
+use crate::deployment::probation;
 use crate::deployment::waits::{self, Wait};
 use crate::fitness::{first_start, passes_checks};
 use crate::id::{DeploymentId, ServiceId, TaskId};
@@ -24,7 +25,7 @@ pub enum Verdict {
     Running,
     /// Its tasks are not the reason for which it has not ended.
     Waiting(Wait),
-    /// It has succeeded, but its old tasks have not stopped yet.
+    /// It has succeeded, but its old tasks have not stopped yet, or its new ones are on probation.
     Retiring(Wait),
     Succeeded,
     Failed(release::Failure),
@@ -106,7 +107,9 @@ pub fn judge(
 
     // The verdict comes after the rollback has begun, so that the user learns of both.
     let evidence = witness(primary);
-    if monitor::fault_to_record(state, service, &evidence, now).is_some() {
+    if monitor::fault_to_record(state, service, &evidence, now).is_some()
+        || monitor::fails_probation(state, service, now)
+    {
         return Verdict::Running;
     }
     if let Some(failure) = fault(state, service, change, &evidence, now) {
@@ -125,6 +128,8 @@ pub fn judge(
         Verdict::Waiting(Wait::Crashes)
     } else if service.is_retiring() && !waits::is_retirement_overdue(state, service, now) {
         Verdict::Retiring(waits::current(state, service, &evidence, now).unwrap_or(Wait::Stopping))
+    } else if probation::is_under_way(state, service, now) {
+        Verdict::Retiring(Wait::Probation)
     } else {
         Verdict::Succeeded
     }

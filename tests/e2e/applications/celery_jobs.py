@@ -11,4 +11,5 @@ clients = [
 
 images.load("valkey")
 images.build("reports", "celery", {"reports/app": "/app"})
-runner.main(Application("celery", "reports", "worker", clients, setup=("service create valkey --task-definition valkey",)))
+setup = ("service create valkey --task-definition valkey",)
+runner.main(Application("celery", "reports", "worker", clients, setup=setup, crashes_after_verdict=True))

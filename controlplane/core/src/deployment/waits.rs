@@ -36,6 +36,7 @@ pub enum Wait {
     OpenPages,
     FirstRequests,
     Stopping,
+    Probation,
 }
 
 /// Completes "waiting for".
@@ -49,6 +50,7 @@ impl fmt::Display for Wait {
             Self::OpenPages => "open pages to load their scripts from the old tasks",
             Self::FirstRequests => "the first requests to the new tasks",
             Self::Stopping => "the old tasks to finish their work",
+            Self::Probation => "the new tasks to run for 40 s, because they have no health check",
         })
     }
 }

@@ -10,7 +10,6 @@ use crate::deployment::{crashes, losses};
 use crate::fitness::{first_start, passes_checks};
 use crate::id::subject::Subject;
 use crate::network::names;
-use crate::state::document::project;
 use crate::state::service::{Failure, Service, ServiceStatus};
 use crate::state::task::LastStatus;
 use crate::state::volume::Phase;
@@ -258,21 +257,13 @@ fn restarts_with_volume(state: &ClusterState, service: &Service, now: Timestamp)
 
 /// Blames a crash loop on the deployment or release before it, if there is a version to return to.
 fn crash_loop(state: &ClusterState, service: &Service, now: Timestamp) -> Option<(String, Step)> {
-    let (primary, name) = (service.primary(), service.id.service.as_str());
+    let primary = service.primary();
     primary
         .source
         .and(primary.failed_at)
         .filter(|at| now.distance(*at) < RECENT)?;
 
-    let newest = project::owner(service)
-        .and_then(|project| state.releases_of(&service.id.cluster, project).pop());
-    let release = newest.filter(|release| {
-        release
-            .services
-            .get(name)
-            .is_some_and(|member| member.deployment == Some(primary.id))
-    });
-    let (change, remedy) = if let Some(release) = release {
+    let (change, remedy) = if let Some(release) = state.release_of_primary(service) {
         crashes::loop_after(state, service, release.finished_at?)?;
         (
             release.id.to_string(),

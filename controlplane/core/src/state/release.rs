@@ -327,6 +327,14 @@ impl ClusterState {
         current.filter(|release| release.status != Status::Succeeded && !project.is_empty())
     }
 
+    /// Returns the newest release of a service's project, if that has started the service's newest deployment.
+    pub(crate) fn release_of_primary(&self, service: &super::service::Service) -> Option<&Release> {
+        let project = super::document::project::owner(service)?;
+        let newest = self.releases_of(&service.id.cluster, project).pop()?;
+        let member = newest.services.get(service.id.service.as_str())?;
+        (member.deployment == Some(service.primary().id)).then_some(newest)
+    }
+
     /// Returns a project's releases, oldest first.
     #[must_use]
     pub fn releases_of(&self, cluster: &ClusterName, project: &str) -> Vec<&Release> {

@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use super::Change;
 use crate::deployment::evidence::Evidence;
 use crate::deployment::trial::Outcome;
-use crate::deployment::{PassInputs, steps, waits, withholding};
+use crate::deployment::{PassInputs, probation, steps, waits, withholding};
+use crate::fitness::PROBATION;
 use crate::id::DeploymentId;
 use crate::state::keys::ServiceKey;
 use crate::state::service::comparison::Comparison;
@@ -27,7 +28,11 @@ pub trait BalancerReports: PassInputs {
 #[must_use]
 pub fn monitored(state: &ClusterState, now: Timestamp) -> Vec<&Service> {
     let unsettled = state.services.find(ServiceKey::Unsettled);
-    let services = unsettled.chain(state.services_awaiting_receipts(now));
+    let [first, last] = [now.before(PROBATION), Timestamp(i64::MAX)].map(ServiceKey::FailedAt);
+    let crashed = state.services.find_between(first, last);
+    let services = unsettled
+        .chain(crashed)
+        .chain(state.services_awaiting_receipts(now));
     let by_id = BTreeMap::from_iter(services.map(|service| (&service.id, service.as_ref())));
     by_id.into_values().collect()
 }
@@ -51,6 +56,17 @@ pub fn monitor(
         })
     });
     let mut commands: Vec<_> = receipts.collect();
+    if fails_probation(state, service, now) {
+        commands.push(Command::ChangeDeployment {
+            service: service.id.clone(),
+            deployment: service.primary().id,
+            change: DeploymentChange::Fail {
+                failure: Failure::Crashes,
+                rollback: Some(reported.deployment_id()),
+            },
+            at: now,
+        });
+    }
     let Some(deployment) = service.deployment_in_progress() else {
         return commands;
     };
@@ -146,6 +162,12 @@ pub(super) fn fault_to_record(
         progress_timeout: None,
     };
     super::fault(state, service, change, evidence, now)
+}
+
+/// Returns whether a completed deployment is rolled back now. Crashes that a starting dependency explains do not count.
+pub(super) fn fails_probation(state: &ClusterState, service: &Service, now: Timestamp) -> bool {
+    probation::has_failed(state, service, now)
+        && super::crashes::is_looping(state, service, service.primary().created_at, now)
 }
 
 /// Ignores alarms that were already firing when the deployment began, because the deployment may be the fix.

@@ -205,3 +205,75 @@ fn a_retired_revision_does_not_return_while_a_later_deployment_is_rolled_back() 
         (0, 2)
     );
 }
+
+/// Replaces workers without health checks. Each new task crashes after `lifetime` seconds, and the leader monitors them for 3 minutes.
+fn deploy_crashing_workers(lifetime: u64) -> Fleet {
+    let mut fleet = serving();
+    let revision = fleet.register("web", |worker| worker.containers[0].health_check = None);
+    let update = ServiceUpdate {
+        task_definition: Some(revision),
+        ..ServiceUpdate::default()
+    };
+    fleet.begin_update("web", update);
+    fleet.run_healthy_for(14);
+    assert_eq!(verdict(&fleet), Verdict::Retiring(Wait::Probation));
+
+    for _ in 0..180 {
+        fleet.run_healthy_for(1);
+        for task in of_revision(&fleet, 2) {
+            if task
+                .running_since
+                .is_some_and(|since| fleet.now.since(since).as_secs() >= lifetime)
+            {
+                fleet.report_exit(&task.id, 1, crate::dormancy::EXITED);
+            }
+        }
+        let state = fleet.state.clone();
+        for service in verdict::monitored(&state, fleet.now) {
+            for command in verdict::monitor(&state, service, fleet.now, &mut fleet.ids) {
+                fleet.apply(command);
+            }
+        }
+    }
+    fleet
+}
+
+#[test]
+fn workers_that_keep_crashing_within_40_seconds_are_rolled_back_after_the_verdict() {
+    let fleet = deploy_crashing_workers(15);
+    assert_eq!(
+        (of_revision(&fleet, 1).len(), of_revision(&fleet, 2).len()),
+        (2, 0)
+    );
+    let reason = problem(&fleet).unwrap();
+    assert!(reason.contains("web:2 was rolled back"), "{reason}");
+    assert_eq!(web(&fleet).rollback_target(), None);
+}
+
+#[test]
+fn workers_that_crash_later_are_only_reported() {
+    let fleet = deploy_crashing_workers(45);
+    assert_eq!(of_revision(&fleet, 1), []);
+    assert!(problem(&fleet).unwrap().contains("keep crashing"));
+}
+
+#[test]
+fn a_crash_loop_is_rolled_back_while_the_old_tasks_are_still_stopping() {
+    let mut fleet = serving();
+    replace_slowly(&mut fleet);
+    for _ in 0..2 {
+        run_with_slow_stops(&mut fleet, 20);
+        for task in of_revision(&fleet, 2) {
+            fleet.report_exit(&task.id, 1, crate::dormancy::EXITED);
+        }
+    }
+    let service = web(&fleet).clone();
+    for command in verdict::monitor(&fleet.state, &service, fleet.now, &mut fleet.ids) {
+        fleet.apply(command);
+    }
+    fleet.run_healthy_for(5);
+    assert_eq!(
+        (of_revision(&fleet, 1).len(), of_revision(&fleet, 2).len()),
+        (2, 0)
+    );
+}

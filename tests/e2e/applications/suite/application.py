@@ -72,6 +72,8 @@ class Application:
     bad_variables: dict[str, str] = field(default_factory=dict)
     scenarios: tuple[str, ...] = ("release", "rollback", "bad-release", "drain", "scale-in")
     ways: tuple[str, ...] = ("up", "service")
+    # The bad release outlasts the minimum ready time, so its command may succeed. It must be rolled back and reported all the same.
+    crashes_after_verdict: bool = False
 
     @property
     def programs(self):

@@ -102,6 +102,7 @@ class Scenarios:
         result = Result(
             expected_version=version,
             must_fail=must_fail,
+            may_fail_late=self.application.crashes_after_verdict,
             must_change=must_change,
             exit_code=process.returncode,
             output=process.stdout,
@@ -127,8 +128,12 @@ class Scenarios:
         if drained_host:
             tasks.wait_for("an empty host", lambda: not tasks.live(f"--instance {drained_host}"))
 
+        is_accepted = must_fail and process.returncode == 0
+        if is_accepted and self.application.crashes_after_verdict:
+            tasks.wait_for("the rollback", lambda: "was rolled back" in ctl("status", code=None), timeout=120)
+
         # A bad release that was accepted may crash forever.
-        if not (must_fail and process.returncode == 0):
+        if not is_accepted or self.application.crashes_after_verdict:
             tasks.wait_until_stable(self.service)
         return process
 

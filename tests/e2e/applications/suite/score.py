@@ -35,6 +35,8 @@ def reports_loss(line):
 class Result:
     expected_version: str
     must_fail: bool
+    # The rollback may come after the command has succeeded.
+    may_fail_late: bool
     # The command deploys another version, which must stay.
     must_change: bool
     exit_code: int
@@ -64,7 +66,7 @@ class Result:
 
     def outcome_problems(self):
         problems = []
-        if self.must_fail != (self.exit_code != 0):
+        if self.must_fail != (self.exit_code != 0) and not (self.must_fail and self.may_fail_late):
             problems.append(f"exit code {self.exit_code}")
 
         final_versions = {attempt.version for attempt in self.all_attempts() if attempt.started > self.settled and not attempt.error}

@@ -102,6 +102,8 @@ impl Follower<'_> {
             }
         }
         if self.watch.is_some() {
+            // A release that has succeeded runs again if a service fails its probation.
+            *release = fetch(self.connection, release).await?;
             self.wait(release, &|release| release.status() != "RUNNING")
                 .await?;
         }

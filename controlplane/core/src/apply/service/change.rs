@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::deployment::steps;
+use crate::deployment::{probation, steps};
 use crate::id::{DeploymentId, ServiceId};
 use crate::state::ClusterState;
 use crate::state::service::change::{DeploymentChange, conflict};
@@ -17,6 +17,20 @@ impl ClusterState {
         change: DeploymentChange,
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
+        if let DeploymentChange::Fail {
+            failure: Failure::Crashes,
+            rollback,
+        } = change
+            && let Some(service) = self.services.get(id)
+            && service.primary().id == deployment
+            && probation::has_failed(self, service, at)
+        {
+            let reopened = self.reopen_deployment(id);
+            let mut events = self.give_up(id, Failure::Crashes, rollback, at);
+            events.extend(reopened);
+            return Ok(events);
+        }
+
         let is_under_way = |service: &&Arc<Service>| {
             service
                 .deployment_in_progress()

@@ -1,11 +1,12 @@
-//! Completes a deployment, and ends the retirement of its old tasks.
+//! Completes a deployment, ends the retirement of its old tasks, and reopens it if it fails its probation.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::deployment::{handover, versions};
+use crate::deployment::{handover, probation, versions};
 use crate::id::{DeploymentId, ServiceId, TaskId};
 use crate::state::ClusterState;
+use crate::state::release::Status;
 use crate::state::service::{Counts, RolloutState, Service};
 use crate::state::task::{DesiredStatus, StopCode};
 use crate::wording::SCALING_ACTIVITY;
@@ -65,6 +66,33 @@ impl ClusterState {
         }
         self.note_completed(id, deployment, at);
         Ok(vec![Event::DeploymentCompleted(id.clone(), deployment)])
+    }
+
+    /// Puts a deployment that has failed its probation back in progress, and its release too, so that both can fail as usual.
+    pub(super) fn reopen_deployment(&mut self, id: &ServiceId) -> Option<Event> {
+        let service = self.services.get(id)?;
+        let source = probation::source(self, service)?.clone();
+        let release = self.release_of_primary(service);
+        let release = release.filter(|release| release.status == Status::Succeeded);
+        let release = release.map(|release| release.id.clone());
+
+        self.with_service(id, |service| {
+            service.history.pop_front();
+            service.deployments[0].rollout_state = RolloutState::InProgress;
+            if service.completed.first() != Some(&source.task_definition) {
+                service.completed.remove(0);
+            }
+            if service.deployments.iter().all(|own| own.id != source.id) {
+                service.deployments.push_back(source);
+            }
+        });
+
+        let release = Arc::make_mut(self.releases.get_mut(&release?)?);
+        release.status = Status::Running;
+        release.finished_at = None;
+        release.crash_loop = None;
+        release.version += 1;
+        Some(Event::ReleaseChanged(release.id.clone()))
     }
 
     /// Tasks on unreachable hosts do not count, because they may never report back.

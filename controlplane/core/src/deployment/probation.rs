@@ -1,0 +1,73 @@
+//! Watches a completed deployment for crash loops for as long as ECS would keep it in progress.
+//!
+//! That is until the old tasks have stopped, and until tasks without health checks have run for 40 s. The user need not wait for either,
+//! but a revision that keeps crashing must not stay.
+
+use super::crashes;
+use crate::fitness::{PROBATION, healthy_by_time};
+use crate::state::release::Release;
+use crate::state::service::{Deployment, RolloutState, Service, ServiceStatus};
+use crate::state::task::Task;
+use crate::{ClusterState, Timestamp};
+
+/// Returns the deployment to which a completed one would return, if the service's settings allow a rollback.
+pub(crate) fn source<'a>(state: &ClusterState, service: &'a Service) -> Option<&'a Deployment> {
+    let primary = service.primary();
+    let breaker = service.spec.deployment_configuration.circuit_breaker?;
+    let is_guarded = state.settings.has_safe_defaults
+        && service.spec.has_safe_defaults()
+        && (breaker.enable && breaker.rollback)
+        && service.status == ServiceStatus::Active
+        && primary.rollout_state == RolloutState::Completed
+        && !(primary.rolls_back || primary.terms.ignores_errors);
+    let source = service.find_deployment(primary.source.filter(|_| is_guarded)?)?;
+    (source.rollout_state == RolloutState::Completed).then_some(source)
+}
+
+/// Returns whether the deployment has completed, but its tasks have no health checks, and none has run for long enough yet.
+pub(crate) fn is_under_way(state: &ClusterState, service: &Service, now: Timestamp) -> bool {
+    source(state, service).is_some()
+        && now.distance(service.primary().updated_at) < PROBATION
+        && new_tasks(state, service).any(|task| healthy_by_time(state, service, task).is_some())
+        && !has_passed(state, service, now)
+}
+
+/// Returns whether the tasks keep crashing while the old ones are stopping, or have done so since their first 40 s.
+pub(crate) fn has_failed(state: &ClusterState, service: &Service, now: Timestamp) -> bool {
+    let primary = service.primary();
+    if source(state, service).is_none() {
+        return false;
+    }
+    // The user may have revoked the earlier value of a secret by now.
+    let changes_secret =
+        |release: &Release| release.variables.iter().any(|own| own.secret.is_some());
+    if state
+        .release_of_primary(service)
+        .is_some_and(changes_secret)
+    {
+        return false;
+    }
+
+    let crashes = crashes::of_deployment(state, service, primary);
+    let is_early = |crash: &crashes::Crash<'_>| {
+        let began = crash.task.running_since.unwrap_or(crash.at);
+        crash.at.since(began) < PROBATION && healthy_by_time(state, service, crash.task).is_some()
+    };
+    let began_early = crashes
+        .first()
+        .is_some_and(|first| first.at.since(primary.updated_at) < PROBATION);
+    let is_unproven =
+        began_early && crashes.iter().all(is_early) && !has_passed(state, service, now);
+    crashes::is_loop(&crashes) && (service.is_retiring() || is_unproven)
+}
+
+fn has_passed(state: &ClusterState, service: &Service, now: Timestamp) -> bool {
+    new_tasks(state, service)
+        .filter_map(|task| task.running_since)
+        .any(|since| now.distance(since) >= PROBATION)
+}
+
+fn new_tasks<'a>(state: &'a ClusterState, service: &'a Service) -> impl Iterator<Item = &'a Task> {
+    let tasks = state.live_tasks_of(&service.id).map(AsRef::as_ref);
+    tasks.filter(|task| service.is_primary(task))
+}
