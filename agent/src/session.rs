@@ -132,6 +132,7 @@ impl Session {
     /// Runs one session to its end.
     async fn once(&mut self, backoff: &mut Backoff) -> Result<(), SessionError> {
         let channel = self.control_plane.connect().await?;
+        let server = self.control_plane.preferred();
         let (send, receive) = mpsc::channel(QUEUE);
         let mut reports = self.network.as_ref().map(|network| network.views.reports());
         let network = reports
@@ -209,6 +210,8 @@ impl Session {
                         Some(Instruction::TakeLogs(taken)) => windows.take(&taken),
                         Some(Instruction::FlushLogs(number)) => flush.send_modify(|last| *last = number.max(*last)),
                         Some(Instruction::OpenStream(request)) => {
+                            // Only this server waits for the stream, and another call may have fallen back to a follower.
+                            self.control_plane.prefer(server.clone());
                             if self.streams.try_send(request).is_err() {
                                 warn!("too many concurrent stream requests; dropping one");
                             }

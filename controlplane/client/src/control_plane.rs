@@ -122,7 +122,11 @@ impl ControlPlane {
         for endpoint in std::iter::once(&preferred).chain(&others) {
             match endpoint.connect(credentials.as_deref()).await {
                 Ok(channel) => {
-                    self.known.lock().preferred = endpoint.clone();
+                    // Another caller may have learned of the leader while this one waited for a server that is down.
+                    let mut known = self.known.lock();
+                    if known.preferred == preferred {
+                        known.preferred = endpoint.clone();
+                    }
                     return Ok(channel);
                 }
                 Err(error) => failure = Some(error),
