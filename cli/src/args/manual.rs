@@ -294,7 +294,14 @@ fn the_readme_quotes_the_benchmarks() {
     let [readme, benchmarks] = ["README.md", "docs/benchmarks.md"]
         .map(|name| fs::read_to_string(Path::new(ROOT).join(name)).unwrap());
     for (row, sentence) in [
-        ("Roll out 10 tasks", "per second takes {} with"),
+        (
+            "One changed line, until `ctl up`",
+            "`ctl up` returns | {} |",
+        ),
+        (
+            "A changed dependency",
+            "dependency, until all hosts answer with it | {} |",
+        ),
         ("`make demo`, CPU time", "the demo needs {} of CPU time"),
         (
             "`make test` after the demo",
