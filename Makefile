@@ -256,7 +256,7 @@ lint:
 	tests/javascript/lint.sh
 	PATH=$$PATH:$(CURDIR)/target/conda/bin:$(CURDIR)/target/python/bin ruff check --cache-dir target/ruff
 	mypy --strict --no-site-packages --disable-error-code import --cache-dir target/mypy packaging/docs packaging/recipes/postgres/db packaging/release
-	mypy --strict --no-site-packages --cache-dir target/mypy/bench tests/bench/deploy tests/bench/peers
+	mypy --strict --no-site-packages --cache-dir target/mypy/bench tests/bench/deploy
 	PATH=$$PATH:$(CURDIR)/target/conda/bin; if command -v actionlint >/dev/null; then actionlint .github/workflows/*.yml packaging/github/*.yml; \
 	    else echo "skipping the check of the workflows: install actionlint, or micromamba"; fi
 	shellcheck .ci/* .github/actions/*/*.sh cli/src/command/hosts/drill/installation/checks.sh controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/{e2e,images}/*/*.sh packaging/*.sh packaging/*/*.sh

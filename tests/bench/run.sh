@@ -3,9 +3,8 @@
 #
 #   tests/bench/run.sh DIRECTORY [PART...]     DIRECTORY has the optimised ctl, bench, load and sample-service
 #
-# A PART is `deploy`, `lb`, `links`, `peers`, `stacks`, or a value of `bench --only`. BASELINE names the optimised ctl of an earlier version to
+# A PART is `deploy`, `lb`, `links`, `stacks`, or a value of `bench --only`. BASELINE names the optimised ctl of an earlier version to
 # compare with. `deploy` needs only ctl, and deploy/settings.py lists its variables.
-# `peers` runs only if it is named, because it needs a disposable virtual machine. SYSTEMS selects orchestrators: see peers.sh and network.sh.
 set -euo pipefail
 
 [ $# -ge 1 ] || { echo "usage: $0 DIRECTORY [PART...]" >&2; exit 2; }
@@ -13,7 +12,7 @@ set -euo pipefail
 binaries=$(realpath "$1")
 here=$(dirname "$0")
 shift
-[ $# -gt 0 ] || set -- deploy starts pulls rollouts failovers losses commits placements network memory aged lb links logs volumes postgres stacks
+[ $# -gt 0 ] || set -- deploy failovers losses commits placements network memory aged lb links logs volumes postgres stacks
 
 export ROADSTEAD_CTL=$binaries/ctl VOLUME_SCALES=${VOLUME_SCALES:-33} VOLUME_ROUNDS=3 POSTGRES_ROUNDS=5
 

@@ -119,11 +119,7 @@ async fn at_rest(data: &str) -> anyhow::Result<Figures> {
     ])
 }
 
-async fn wait_for_running(
-    client: &Client,
-    service: &str,
-    count: i32,
-) -> anyhow::Result<()> {
+async fn wait_for_running(client: &Client, service: &str, count: i32) -> anyhow::Result<()> {
     let request = WatchServiceRequest {
         service: Some(service.to_owned()),
         ..WatchServiceRequest::default()
