@@ -84,7 +84,9 @@ def prefetch():
     ctl("repository create db")
     registry.push("db", "1", busybox())
     oci.register("db", f"{ADDRESS}/db:1")
-    ctl("service create db --task-definition db --desired-count 1 --minimum-healthy-percent 0 --maximum-percent 100 --wait")
+    # Each failed pull counts towards the circuit breaker, which would race with the push.
+    limits = "--minimum-healthy-percent 0 --maximum-percent 100 --circuit-breaker rollback --failure-threshold 100"
+    ctl(f"service create db --task-definition db --desired-count 1 {limits} --wait")
     old = running()
     with subprocess.Popen(["ctl", "service", "update", "db", "--image", f"{ADDRESS}/db:2", "--progress-timeout", "60s"]) as update:
         eventually("the reason", lambda: "has no image '2'" in ctl("service describe db -o json"))
