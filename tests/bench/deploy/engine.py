@@ -33,14 +33,14 @@ def mount_docker_root(folder: Path) -> None:
 
 
 class Engine:
-    def __init__(self, name: str, machine: Machine, plain_registry: str) -> None:
+    def __init__(self, name: str, store: str, machine: Machine, plain_registry: str) -> None:
         self.name = name
         self.machine = machine
         self.project = machine.folder / "site"
         self.calls = machine.logs / f"{machine.name}.{name}-calls.log"
         self.daemon: Process | None = None
 
-        command = self.configure_podman(plain_registry) if name == "podman" else self.start_docker(plain_registry)
+        command = self.configure_podman(plain_registry) if name == "podman" else self.start_docker(store, plain_registry)
         wrapper = machine.folder / "bin" / name
         wrapper.parent.mkdir()
         wrapper.write_text(WRAPPER.format(command=command, log=shlex.quote(str(self.calls))))
@@ -66,7 +66,7 @@ class Engine:
         script = f'mount --bind {folder}/shared /var/lib/containers && exec "$0" "$@"'
         return shlex.join(["unshare", "--mount", "sh", "-c", script, shutil.which("podman") or "podman"])
 
-    def start_docker(self, plain_registry: str) -> str:
+    def start_docker(self, store: str, plain_registry: str) -> str:
         folder = self.machine.folder
         self.machine.environment["DOCKER_HOST"] = f"unix://{folder}/docker.sock"
         configuration = {
@@ -75,6 +75,7 @@ class Engine:
             "exec-root": f"{folder}/run",
             "pidfile": f"{folder}/docker.pid",
             "cgroup-parent": f"/{self.machine.tag}",
+            "features": {"containerd-snapshotter": store == "containerd"},
             "iptables": False,
             "insecure-registries": [plain_registry],
         }

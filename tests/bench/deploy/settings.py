@@ -2,6 +2,7 @@
 
   IMAGE=python      the application: python, node, or small for a quick check of the benchmark itself
   BUILDER=podman    the engine of every side: podman or docker
+  STORE=containerd  the image store of Docker: containerd, its default since version 29, or classic
   ROWS="..."        any of spare, dependency, cold, line, ci, worker, health, spike and crash; the default is all
   ROUNDS=1          how often dependency, cold and line are repeated
   BASELINE=FILE     an earlier ctl, which gets a cluster and a column of its own
@@ -26,6 +27,7 @@ class Settings:
     baseline: Path | None
     image: str
     builder: str
+    store: str
     rows: list[str]
     rounds: int
     keep_logs: bool
@@ -64,6 +66,7 @@ def from_environment() -> Settings:
         baseline=binary("BASELINE") if os.environ.get("BASELINE") else None,
         image=choice("IMAGE", "python", "node", "small"),
         builder=choice("BUILDER", "podman", "docker"),
+        store=choice("STORE", "containerd", "classic"),
         rows=rows,
         rounds=int(rounds),
         keep_logs=choice("KEEP", "0", "1") == "1",

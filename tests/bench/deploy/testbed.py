@@ -38,7 +38,7 @@ class Testbed:
         self.cached_build_seconds = 0.0
 
     def add_engine(self, name: str) -> Engine:
-        return Engine(self.settings.builder, self.network.add_machine(name), self.plain_registry)
+        return Engine(self.settings.builder, self.settings.store, self.network.add_machine(name), self.plain_registry)
 
     def publish_base(self, archive: Path) -> None:
         """Builds then pull the base image, as they would from a public registry."""
