@@ -121,7 +121,7 @@ pub fn advance(
     let old_side = sides::old_side(state, service);
     let old = old_side.as_ref().map(|side| Pass::new(state, side, now));
     let mut pass = Pass::new(state, service, now);
-    let evidence = if service.deployment_in_progress().is_some() || service.is_retiring() {
+    let evidence = if service.is_changing_version() {
         outside.evidence(service.primary())
     } else {
         Evidence::default()
@@ -264,7 +264,7 @@ fn conclude(pass: &Pass<'_>, has_taken_over: bool, outside: &impl PassInputs) ->
     }
     // The command comes a second time, with the final counts.
     if service.is_retiring() {
-        return (!state.has_old_tasks_to_stop(service)).then(complete);
+        return (!pass.on_trial && !state.has_old_tasks_to_stop(service)).then(complete);
     }
     (pass.settled() && !service.steady).then_some(Command::ReportSteadyState {
         service: id,

@@ -141,13 +141,14 @@ fn judge(
 }
 
 /// Returns whether the release's next action would take something from a service's old tasks: a removed service, a restriction, or the
-/// route to their target group.
+/// route to their target group. After its success, the user may also revoke the earlier value of a secret.
 fn needs_retirement(state: &ClusterState, release: &Release, name: &str) -> bool {
     match release.steps.get(release.next) {
         Some(step) => step.is_final,
         None => {
             let service = state.services.get(&release.id.service(name));
-            service.is_some_and(|service| !service.primary().terms.moved_routes.is_empty())
+            release.replaces_a_secret()
+                || service.is_some_and(|service| !service.primary().terms.moved_routes.is_empty())
         }
     }
 }

@@ -20,6 +20,12 @@ impl Service {
     pub fn is_retiring(&self) -> bool {
         self.primary().rollout_state == RolloutState::Completed && self.deployments.len() > 1
     }
+
+    /// Returns whether the newest deployment is in progress, or is retiring the old tasks.
+    #[must_use]
+    pub fn is_changing_version(&self) -> bool {
+        self.deployment_in_progress().is_some() || self.is_retiring()
+    }
 }
 
 /// Returns whether the deployment in progress may complete before the old tasks have stopped.

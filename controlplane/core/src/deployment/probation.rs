@@ -1,32 +1,65 @@
-//! Watches a completed deployment for crash loops for as long as ECS would keep it in progress.
+//! Lets a completed deployment fail for as long as ECS would keep it in progress.
 //!
 //! That is until the old tasks have stopped, and until tasks without health checks have run for 40 s. The user need not wait for either,
-//! but a revision that keeps crashing must not stay.
+//! but a bad revision must not stay.
 
 use super::crashes;
 use crate::fitness::{PROBATION, healthy_by_time};
-use crate::state::release::Release;
-use crate::state::service::{Deployment, RolloutState, Service, ServiceStatus};
+use crate::state::release::Status;
+use crate::state::service::{Deployment, Failure, RolloutState, Service, ServiceStatus};
 use crate::state::task::Task;
 use crate::{ClusterState, Timestamp};
 
-/// Returns the deployment to which a completed one would return, if the service's settings allow a rollback.
+/// Returns the deployment to which a completed one would return.
 pub(crate) fn source<'a>(state: &ClusterState, service: &'a Service) -> Option<&'a Deployment> {
     let primary = service.primary();
-    let breaker = service.spec.deployment_configuration.circuit_breaker?;
-    let is_guarded = state.settings.has_safe_defaults
+    // The user may have revoked the earlier value of a secret by now. Such a release succeeds only after its probation.
+    let is_final = state
+        .release_of_primary(service)
+        .is_some_and(|release| release.status == Status::Succeeded && release.replaces_a_secret());
+    let may_return = state.settings.has_safe_defaults
         && service.spec.has_safe_defaults()
-        && (breaker.enable && breaker.rollback)
         && service.status == ServiceStatus::Active
         && primary.rollout_state == RolloutState::Completed
-        && !(primary.rolls_back || primary.terms.ignores_errors);
-    let source = service.find_deployment(primary.source.filter(|_| is_guarded)?)?;
+        && !(primary.rolls_back || is_final);
+    let source = service.find_deployment(primary.source.filter(|_| may_return)?)?;
     (source.rollout_state == RolloutState::Completed).then_some(source)
+}
+
+/// Returns the completed deployment, if errors and alarms still fail it.
+pub(crate) fn retiring<'a>(state: &ClusterState, service: &'a Service) -> Option<&'a Deployment> {
+    (service.is_retiring() && source(state, service).is_some()).then(|| service.primary())
+}
+
+/// Returns whether `failure` puts the completed deployment back in progress, where it fails as usual.
+pub(crate) fn is_ended_by(
+    state: &ClusterState,
+    service: &Service,
+    failure: &Failure,
+    now: Timestamp,
+) -> bool {
+    match failure {
+        Failure::Crashes => has_failed(state, service, now),
+        Failure::Alarm(_) | Failure::Worse(_) => retiring(state, service).is_some(),
+        Failure::CircuitBreaker
+        | Failure::Stopped
+        | Failure::HookFailed(_)
+        | Failure::HookTimedOut(_)
+        | Failure::Timeout(_)
+        | Failure::OldImage(_) => false,
+    }
+}
+
+fn rolls_back_on_crashes(state: &ClusterState, service: &Service) -> bool {
+    let breaker = service.spec.deployment_configuration.circuit_breaker;
+    breaker.is_some_and(|breaker| breaker.enable && breaker.rollback)
+        && !service.primary().terms.ignores_errors
+        && source(state, service).is_some()
 }
 
 /// Returns whether the deployment has completed, but its tasks have no health checks, and none has run for long enough yet.
 pub(crate) fn is_under_way(state: &ClusterState, service: &Service, now: Timestamp) -> bool {
-    source(state, service).is_some()
+    rolls_back_on_crashes(state, service)
         && now.distance(service.primary().updated_at) < PROBATION
         && new_tasks(state, service).any(|task| healthy_by_time(state, service, task).is_some())
         && !has_passed(state, service, now)
@@ -35,16 +68,7 @@ pub(crate) fn is_under_way(state: &ClusterState, service: &Service, now: Timesta
 /// Returns whether the tasks keep crashing while the old ones are stopping, or have done so since their first 40 s.
 pub(crate) fn has_failed(state: &ClusterState, service: &Service, now: Timestamp) -> bool {
     let primary = service.primary();
-    if source(state, service).is_none() {
-        return false;
-    }
-    // The user may have revoked the earlier value of a secret by now.
-    let changes_secret =
-        |release: &Release| release.variables.iter().any(|own| own.secret.is_some());
-    if state
-        .release_of_primary(service)
-        .is_some_and(changes_secret)
-    {
+    if !rolls_back_on_crashes(state, service) {
         return false;
     }
 

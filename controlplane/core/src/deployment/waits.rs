@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use super::crashes;
 use super::evidence::Evidence;
 use super::trial::{MAX_WAIT, Outcome};
+use super::{crashes, probation};
 use crate::fitness::passes_checks;
 use crate::state::keys::ServiceKey;
 use crate::state::service::comparison::{Comparison, Verdict};
@@ -62,7 +62,7 @@ pub fn current(
     evidence: &Evidence,
     now: Timestamp,
 ) -> Option<Wait> {
-    if service.deployment_in_progress().is_none() && !service.is_retiring() {
+    if !service.is_changing_version() {
         return None;
     }
     hold(state, service, evidence, now)
@@ -99,7 +99,11 @@ pub(super) fn hold(
     now: Timestamp,
 ) -> Option<Wait> {
     if service.is_retiring() {
-        return open_pages(state, service, evidence, now);
+        let is_in_doubt = probation::retiring(state, service).is_some()
+            && outcome(state, service, evidence, now) != Outcome::Passing;
+        return is_in_doubt
+            .then_some(Wait::Errors)
+            .or_else(|| open_pages(state, service, evidence, now));
     }
     service
         .deployment_in_progress()
@@ -215,7 +219,7 @@ pub(crate) fn outcome(
     };
     let has_worked = evidence.trial.has_worked
         || evidence.site.has_worked && service.spec.load_balancers.is_empty();
-    if outcome != Outcome::Passing || has_worked {
+    if outcome != Outcome::Passing || has_worked || service.is_retiring() {
         return outcome;
     }
 

@@ -6,7 +6,7 @@ use super::document::project;
 use super::load_balancer::{Condition, Listener, LoadBalancer};
 use super::release::{Release, ReleaseId, Status};
 use super::secret::Secret;
-use super::service::{RolloutState, Service, ServiceStatus};
+use super::service::{Service, ServiceStatus};
 use super::table::Row;
 use super::task_definition::TaskDefinition;
 use crate::Timestamp;
@@ -47,7 +47,7 @@ pub enum SitePart {
     Any,
     /// It has target groups.
     Front,
-    /// Its newest deployment is in progress.
+    /// See [`Service::is_changing_version`].
     Deploying,
 }
 
@@ -84,10 +84,7 @@ impl Row for Service {
         );
         keys.extend(project::owner(self).map(|name| ServiceKey::Project(name.to_owned())));
         if let Some(site) = self.site() {
-            let is_deploying = self
-                .deployments
-                .front()
-                .is_some_and(|primary| primary.rollout_state == RolloutState::InProgress);
+            let is_deploying = !self.deployments.is_empty() && self.is_changing_version();
             let parts = flags([
                 (true, SitePart::Any),
                 (!spec.load_balancers.is_empty(), SitePart::Front),

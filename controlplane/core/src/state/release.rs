@@ -194,6 +194,12 @@ impl fmt::Display for Exemption {
 }
 
 impl Release {
+    /// Returns whether a value that the old tasks have is no longer in use after this release.
+    pub(crate) fn replaces_a_secret(&self) -> bool {
+        let mut secrets = self.variables.iter().filter_map(|own| own.secret.as_ref());
+        secrets.any(|secret| secret.before.is_some())
+    }
+
     #[must_use]
     pub fn new(id: ReleaseId, author: Author, at: Timestamp) -> Self {
         Self {

@@ -439,7 +439,7 @@ impl Service {
                 || self.spec.settings.is_daemon() && self.spec.desired_count == 1)
     }
 
-    /// Returns whether the deployment in progress fails if its tasks have clearly more errors than the old ones.
+    /// Returns whether the newest deployment fails if its tasks have clearly more errors than the old ones.
     #[must_use]
     pub fn fails_on_errors(&self) -> bool {
         let (spec, breaker) = (
@@ -449,9 +449,10 @@ impl Service {
         let is_default = spec.has_safe_defaults() && breaker.is_some_and(|breaker| breaker.enable);
         // A canary's share of the traffic is compared as it is.
         let is_gradual = spec.rollout.shifts_traffic() && spec.rollout.rolls_back_on_regression();
-        let is_judged = self
-            .replacement()
-            .is_some_and(|deployment| !deployment.terms.ignores_errors);
+        let primary = self.primary();
+        let is_judged = self.is_changing_version()
+            && primary.source.is_some()
+            && !(primary.rolls_back || primary.terms.ignores_errors);
         is_judged && !is_gradual && spec.rollout.analysis.rollback.unwrap_or(is_default)
     }
 

@@ -66,8 +66,10 @@ pub fn monitor(
             },
             at: now,
         });
+        return commands;
     }
-    let Some(deployment) = service.deployment_in_progress() else {
+    let in_progress = service.deployment_in_progress();
+    let Some(deployment) = in_progress.or_else(|| probation::retiring(state, service)) else {
         return commands;
     };
 
@@ -91,9 +93,7 @@ fn change(
     reported: &mut impl BalancerReports,
 ) -> Option<DeploymentChange> {
     // Skip rollbacks: symptoms of the original failure may linger, and are not the rollback's fault.
-    let deployment = service
-        .deployment_in_progress()
-        .filter(|deployment| !deployment.rolls_back)?;
+    let deployment = Some(service.primary()).filter(|deployment| !deployment.rolls_back)?;
     if let Some(failed) = alarm(state, service, || reported.deployment_id()) {
         return Some(failed);
     }
@@ -131,7 +131,7 @@ fn change(
                 rollback: Some(reported.deployment_id()),
             });
         }
-        if deployment.comparison.is_none() {
+        if deployment.comparison.is_none() && !service.is_retiring() {
             return Some(DeploymentChange::ReportWorse(worse));
         }
     }

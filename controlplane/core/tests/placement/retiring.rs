@@ -2,9 +2,12 @@
 
 use roadstead_core::Command;
 use roadstead_core::deployment::PassInputs as _;
+use roadstead_core::deployment::analysis::Rate;
+use roadstead_core::deployment::trial::Sample;
 use roadstead_core::deployment::waits::Wait;
 use roadstead_core::health::{self, Health, Traffic};
 use roadstead_core::network::names::named_tasks;
+use roadstead_core::state::alarm::{AlarmChange, AlarmState, Transition};
 use roadstead_core::state::service::{DeploymentChange, Failure, RolloutState, ServiceUpdate};
 use roadstead_core::state::settings::SettingChange;
 use roadstead_core::state::task::{HealthStatus, LastStatus, Task, UncleanStop};
@@ -52,6 +55,15 @@ fn verdict(fleet: &Fleet) -> Verdict {
         progress_timeout: None,
     };
     verdict::judge(&fleet.state, change, &|_| fleet.ids.1.clone(), fleet.now)
+}
+
+fn monitor(fleet: &mut Fleet) {
+    let state = fleet.state.clone();
+    for service in verdict::monitored(&state, fleet.now) {
+        for command in verdict::monitor(&state, service, fleet.now, &mut fleet.ids) {
+            fleet.apply(command);
+        }
+    }
 }
 
 fn problem(fleet: &Fleet) -> Option<String> {
@@ -228,12 +240,7 @@ fn deploy_crashing_workers(lifetime: u64) -> Fleet {
                 fleet.report_exit(&task.id, 1, crate::dormancy::EXITED);
             }
         }
-        let state = fleet.state.clone();
-        for service in verdict::monitored(&state, fleet.now) {
-            for command in verdict::monitor(&state, service, fleet.now, &mut fleet.ids) {
-                fleet.apply(command);
-            }
-        }
+        monitor(&mut fleet);
     }
     fleet
 }
@@ -267,13 +274,93 @@ fn a_crash_loop_is_rolled_back_while_the_old_tasks_are_still_stopping() {
             fleet.report_exit(&task.id, 1, crate::dormancy::EXITED);
         }
     }
-    let service = web(&fleet).clone();
-    for command in verdict::monitor(&fleet.state, &service, fleet.now, &mut fleet.ids) {
-        fleet.apply(command);
-    }
+    monitor(&mut fleet);
     fleet.run_healthy_for(5);
     assert_eq!(
         (of_revision(&fleet, 1).len(), of_revision(&fleet, 2).len()),
         (2, 0)
     );
+}
+
+/// For one second, the new tasks fail ten requests, and the old ones fail this many of their ten.
+fn fail_requests(fleet: &mut Fleet, control_errors: u64) {
+    let new = Rate { count: 10, of: 10 };
+    let control = Rate {
+        count: control_errors,
+        of: 10,
+    };
+    let sample = Sample {
+        new,
+        suspect: new,
+        control,
+    };
+    fleet.ids.1.trial.add(sample, fleet.now);
+    fleet.run_healthy_for(1);
+    monitor(fleet);
+}
+
+#[test]
+fn errors_that_begin_after_the_verdict_return_the_traffic_to_the_retiring_tasks() {
+    let mut fleet = serving();
+    let ids = |fleet: &Fleet| Vec::from_iter(of_revision(fleet, 1).into_iter().map(|task| task.id));
+    let old = ids(&fleet);
+    replace_with_open_page(&mut fleet);
+
+    // The wait for the open page ends now, but the old tasks stay as the control.
+    fleet.ids.1.trial.last_old_script = None;
+    fail_requests(&mut fleet, 0);
+    assert_eq!(verdict(&fleet), Verdict::Retiring(Wait::Errors));
+    for _ in 0..6 {
+        fail_requests(&mut fleet, 0);
+    }
+
+    fleet.run_healthy_for(5);
+    assert_eq!((ids(&fleet), of_revision(&fleet, 2)), (old, Vec::new()));
+    let reason = problem(&fleet).unwrap();
+    assert!(reason.contains("web:2 was rolled back"), "{reason}");
+}
+
+#[test]
+fn an_outage_that_begins_after_the_verdict_rolls_nothing_back() {
+    let mut fleet = serving();
+    replace_with_open_page(&mut fleet);
+    for _ in 0..10 {
+        fail_requests(&mut fleet, 10);
+    }
+    assert_eq!(verdict(&fleet), Verdict::Retiring(Wait::OpenPages));
+}
+
+fn raise_alarm(fleet: &mut Fleet) {
+    let transition = Transition {
+        from: AlarmState::default(),
+        to: AlarmState::Alarm,
+        reason: String::new(),
+        value: None,
+        by_hand: true,
+        at: fleet.now,
+    };
+    fleet.apply(Command::SetAlarmState {
+        name: "errors".to_owned(),
+        change: AlarmChange {
+            transition,
+            rolls_back: vec![service("web")],
+            urls: Vec::new(),
+        },
+    });
+    monitor(fleet);
+    fleet.run_healthy_for(5);
+}
+
+#[test]
+fn an_alarm_rolls_back_until_the_old_tasks_have_stopped() {
+    for (have_stopped, revision) in [(false, 1), (true, 2)] {
+        let mut fleet = serving();
+        replace_slowly(&mut fleet);
+        if have_stopped {
+            fleet.run_healthy_for(3);
+        }
+        raise_alarm(&mut fleet);
+        assert_eq!(of_revision(&fleet, revision).len(), 2);
+        assert_eq!(fleet.wanted("web").len(), 2);
+    }
 }

@@ -144,12 +144,13 @@ impl Presence {
         }
     }
 
-    /// Adds the latest responses of their sites, and their progress, to the evidence about the deployments in progress.
+    /// Adds the latest responses of their sites, and their progress, to the evidence about the services that are changing their version.
     pub(crate) fn observe(&self, state: &ClusterState, services: &[&Service], now: Timestamp) {
         for service in services {
-            let Some(deployment) = service.deployment_in_progress() else {
+            if !service.is_changing_version() {
                 continue;
-            };
+            }
+            let deployment = service.primary();
             let inner = &mut *self.inner.lock();
             let mut evidence = inner.evidence(deployment);
             evidence.observe_site(

@@ -17,16 +17,13 @@ impl ClusterState {
         change: DeploymentChange,
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
-        if let DeploymentChange::Fail {
-            failure: Failure::Crashes,
-            rollback,
-        } = change
+        if let DeploymentChange::Fail { failure, rollback } = &change
             && let Some(service) = self.services.get(id)
             && service.primary().id == deployment
-            && probation::has_failed(self, service, at)
+            && probation::is_ended_by(self, service, failure, at)
         {
             let reopened = self.reopen_deployment(id);
-            let mut events = self.give_up(id, Failure::Crashes, rollback, at);
+            let mut events = self.give_up(id, failure.clone(), *rollback, at);
             events.extend(reopened);
             return Ok(events);
         }

@@ -3,6 +3,7 @@
 use roadstead_core::ClusterState;
 use roadstead_core::state::release::Status;
 use roadstead_proto::console::ReleasePlan;
+use serde_json::json;
 
 use super::fixture::{File, Fixture, tag};
 
@@ -61,4 +62,24 @@ async fn a_service_is_not_pruned_under_the_old_tasks_that_may_use_it() {
     let fixture = retiring().await;
     let plan = fixture.submit(File::new("web=app:2")).await.unwrap();
     finish_after_wait(&fixture, &plan, || !fixture.services().contains("cache")).await;
+}
+
+#[tokio::test]
+async fn a_release_that_replaces_a_secret_waits_for_the_tasks_with_the_earlier_value() {
+    let fixture = Fixture::with(File::new("web=app:lingering").source(&json!({}))).await;
+    fixture.holds_slow_tasks.set(false);
+    let first = File::variables("shop", "secret:KEY=old");
+    fixture.release(first, "SUCCEEDED").await;
+    let is_retiring = |state: &ClusterState| state.services.values().any(|own| own.is_retiring());
+    fixture.until(|state| !is_retiring(state)).await;
+
+    fixture.holds_slow_tasks.set(true);
+    let rotation = File::variables("shop", "KEY=new");
+    let plan = fixture.submit(rotation).await.unwrap();
+    fixture.until(is_retiring).await;
+    let release = fixture.get(&plan).await;
+    assert_eq!(release.waiting_for(), "the deployment of web");
+
+    fixture.holds_slow_tasks.set(false);
+    fixture.finish(&plan, "SUCCEEDED").await;
 }
