@@ -85,6 +85,6 @@ pub mod wording;
 
 pub use crate::state::command::Command;
 pub use crate::state::event::Event;
-pub use rejection::{Cause, Exception, Rejection};
+pub use rejection::{Cause, Detail, Exception, Rejection};
 pub use state::ClusterState;
 pub use time::Timestamp;

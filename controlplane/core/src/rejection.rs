@@ -152,6 +152,16 @@ impl Cause {
     }
 }
 
+/// Tells the server what a general exception means. Unlike a [`Cause`], it is not stored, so a new one is not a change of format.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Detail {
+    NotFound,
+    InUse,
+    /// A detail that a newer server has added.
+    #[serde(other)]
+    Other,
+}
+
 /// Why a command was rejected. The state is unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{message}")]
@@ -160,6 +170,8 @@ pub struct Rejection {
     pub message: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<Cause>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub detail: Option<Detail>,
 }
 
 impl Rejection {
@@ -168,6 +180,7 @@ impl Rejection {
             exception,
             message: message.into(),
             cause: None,
+            detail: None,
         }
     }
 
@@ -175,6 +188,14 @@ impl Rejection {
     pub fn because(self, cause: Cause) -> Self {
         Self {
             cause: Some(cause),
+            ..self
+        }
+    }
+
+    #[must_use]
+    pub fn with_detail(self, detail: Detail) -> Self {
+        Self {
+            detail: Some(detail),
             ..self
         }
     }

@@ -1,8 +1,8 @@
-//! The only place where a `Refusal` is converted to a gRPC status or an AWS fault.
+//! The only place where an `ApiError` is converted to a gRPC status or an AWS fault.
 
 use http::StatusCode;
-use roadstead_core::{Cause, Exception, Rejection};
-use roadstead_wire::Fault;
+use roadstead_core::{Cause, Detail, Exception, Rejection};
+use roadstead_wire::{ErrorKind, Fault};
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Status};
 
@@ -12,6 +12,9 @@ use crate::sealing::SealingError;
 
 /// The gRPC metadata key that carries the AWS exception name.
 pub(crate) const EXCEPTION_METADATA: &str = "roadstead-error";
+
+/// The gRPC metadata key that carries the name of an [`ErrorKind`].
+const KIND_METADATA: &str = "roadstead-error-kind";
 
 /// The code of a call that lacks a permission.
 pub(crate) const DENIED: &str = "AccessDeniedException";
@@ -29,15 +32,54 @@ pub(crate) enum ApiError {
 }
 
 impl ApiError {
+    pub(crate) fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Rejected(rejection) => rejection_kind(rejection),
+            Self::Sealing(error) if error.is_final() => ErrorKind::Invalid,
+            Self::Raft(_) | Self::Sealing(_) => ErrorKind::Transient,
+            Self::Pki(_) => ErrorKind::Invalid,
+            Self::Fault(fault) => fault.kind,
+        }
+    }
+
     /// Returns the user-facing message.
     pub(crate) fn into_message(self) -> String {
         Fault::from(self).message
     }
 }
 
-/// Returns a client error with one of AWS's codes.
+/// Returns the error for an invalid request, with one of AWS's codes. Prefer a constructor below if one fits: stacks and
+/// removals decide by the kind.
 pub(crate) fn fault(code: &str, message: impl Into<String>) -> ApiError {
     Fault::new(code, message).into()
+}
+
+pub(crate) fn not_found(code: &str, message: impl Into<String>) -> ApiError {
+    Fault::new(code, message)
+        .with_kind(ErrorKind::NotFound)
+        .into()
+}
+
+pub(crate) fn already_exists(code: &str, message: impl Into<String>) -> ApiError {
+    Fault::new(code, message)
+        .with_kind(ErrorKind::AlreadyExists)
+        .into()
+}
+
+pub(crate) fn in_use(code: &str, message: impl Into<String>) -> ApiError {
+    Fault::new(code, message).with_kind(ErrorKind::InUse).into()
+}
+
+pub(crate) fn limit_exceeded(code: &str, message: impl Into<String>) -> ApiError {
+    Fault::new(code, message)
+        .with_kind(ErrorKind::LimitExceeded)
+        .into()
+}
+
+pub(crate) fn denied(message: impl Into<String>) -> ApiError {
+    Fault::new(DENIED, message)
+        .with_kind(ErrorKind::Denied)
+        .into()
 }
 
 impl From<Fault> for ApiError {
@@ -59,7 +101,9 @@ impl From<Status> for ApiError {
                 .into();
         }
         match exception {
-            Some(name) => Fault::new(name, status.message()).into(),
+            Some(name) => Fault::new(name, status.message())
+                .with_kind(status_kind(&status))
+                .into(),
             None => Fault::new("ServiceUnavailable", status.message())
                 .with_status(StatusCode::SERVICE_UNAVAILABLE)
                 .into(),
@@ -113,7 +157,7 @@ impl From<ApiError> for Status {
                 if let Ok(code) = fault.code.parse() {
                     status.metadata_mut().insert(EXCEPTION_METADATA, code);
                 }
-                status
+                with_kind(status, fault.kind)
             }
         }
     }
@@ -121,9 +165,10 @@ impl From<ApiError> for Status {
 
 impl From<ApiError> for Fault {
     fn from(refusal: ApiError) -> Self {
+        let kind = refusal.kind();
         match refusal {
-            ApiError::Rejected(rejection) if rejection.exception != Exception::Stale => {
-                Self::new(rejection.exception.name(), rejection.message)
+            ApiError::Rejected(rejection) if kind != ErrorKind::Transient => {
+                Self::new(rejection.exception.name(), rejection.message).with_kind(kind)
             }
             ApiError::Sealing(error) if error.is_final() => {
                 Self::new("InvalidStateException", error.to_string())
@@ -142,13 +187,35 @@ impl From<ApiError> for Fault {
 
 /// Converts a rejection to a gRPC status.
 pub(crate) fn rejected(rejection: &Rejection) -> Status {
-    let mut status = Status::new(code(rejection.exception), rejection.message.clone());
+    let (_, code) = classify(rejection.exception);
+    let mut status = Status::new(code, rejection.message.clone());
     let name = MetadataValue::from_static(rejection.exception.name());
     status.metadata_mut().insert(EXCEPTION_METADATA, name);
     if let Some(Ok(cause)) = rejection.cause.map(|cause| cause.name().parse()) {
         status.metadata_mut().insert(Cause::METADATA, cause);
     }
+    with_kind(status, rejection_kind(rejection))
+}
+
+fn with_kind(mut status: Status, kind: ErrorKind) -> Status {
+    if let Ok(name) = format!("{kind:?}").parse() {
+        status.metadata_mut().insert(KIND_METADATA, name);
+    }
     status
+}
+
+fn status_kind(status: &Status) -> ErrorKind {
+    let name = status.metadata().get(KIND_METADATA);
+    match name.and_then(|name| name.to_str().ok()) {
+        Some("NotFound") => ErrorKind::NotFound,
+        Some("AlreadyExists") => ErrorKind::AlreadyExists,
+        Some("InUse") => ErrorKind::InUse,
+        Some("Denied") => ErrorKind::Denied,
+        Some("LimitExceeded") => ErrorKind::LimitExceeded,
+        Some("Transient") => ErrorKind::Transient,
+        _ if status.code() == Code::PermissionDenied => ErrorKind::Denied,
+        _ => ErrorKind::Invalid,
+    }
 }
 
 pub(crate) fn cause(status: &Status) -> Option<Cause> {
@@ -156,14 +223,31 @@ pub(crate) fn cause(status: &Status) -> Option<Cause> {
     name.to_str().ok().map(Cause::from_name)
 }
 
-fn code(exception: Exception) -> Code {
+/// A detail or a cause is more specific than an exception, which may be as general as `ClientException`.
+fn rejection_kind(rejection: &Rejection) -> ErrorKind {
+    match (rejection.detail, rejection.cause) {
+        (Some(Detail::NotFound), _)
+        | (
+            _,
+            Some(
+                Cause::NoActiveTaskDefinition | Cause::UnknownTaskDefinition | Cause::TaskNotFound,
+            ),
+        ) => ErrorKind::NotFound,
+        (_, Some(Cause::ServiceExists)) => ErrorKind::AlreadyExists,
+        (Some(Detail::InUse), _) | (_, Some(Cause::ServiceHasTasks)) => ErrorKind::InUse,
+        _ => classify(rejection.exception).0,
+    }
+}
+
+/// Returns an exception's kind and gRPC code. Released clients depend on the codes, which do not all follow from the kinds.
+fn classify(exception: Exception) -> (ErrorKind, Code) {
     match exception {
         Exception::ClientException
         | Exception::InvalidParameterException
         | Exception::ValidationError
         | Exception::InvalidLayerException
         | Exception::InvalidLayerPartException
-        | Exception::MalformedPolicyDocument => Code::InvalidArgument,
+        | Exception::MalformedPolicyDocument => (ErrorKind::Invalid, Code::InvalidArgument),
         Exception::ClusterNotFoundException
         | Exception::ServiceNotFoundException
         | Exception::DaemonNotFoundException
@@ -180,32 +264,36 @@ fn code(exception: Exception) -> Code {
         | Exception::ReferencedImagesNotFoundException
         | Exception::LayersNotFoundException
         | Exception::UploadNotFoundException
-        | Exception::NoSuchEntity => Code::NotFound,
+        | Exception::NoSuchEntity => (ErrorKind::NotFound, Code::NotFound),
+        Exception::ServiceNotActiveException | Exception::DaemonNotActiveException => {
+            (ErrorKind::NotFound, Code::FailedPrecondition)
+        }
         Exception::DuplicateLoadBalancerName
         | Exception::DuplicateTargetGroupName
         | Exception::DuplicateListener
         | Exception::PriorityInUse
-        | Exception::ConflictException
         | Exception::ResourceExistsException
         | Exception::ParameterAlreadyExists
         | Exception::ImageTagAlreadyExistsException
         | Exception::EntityAlreadyExists
-        | Exception::ResourceAlreadyExistsException => Code::AlreadyExists,
+        | Exception::ResourceAlreadyExistsException => {
+            (ErrorKind::AlreadyExists, Code::AlreadyExists)
+        }
+        Exception::ConflictException => (ErrorKind::Invalid, Code::AlreadyExists),
         Exception::ClusterContainsServicesException
         | Exception::ClusterContainsContainerInstancesException
         | Exception::ClusterContainsTasksException
-        | Exception::ServiceNotActiveException
-        | Exception::DaemonNotActiveException
-        | Exception::OperationNotPermitted
         | Exception::ResourceInUse
-        | Exception::InvalidRequestException
-        | Exception::RepositoryNotEmptyException
         | Exception::ImageReferencedByManifestList
-        | Exception::DeleteConflict => Code::FailedPrecondition,
+        | Exception::DeleteConflict => (ErrorKind::InUse, Code::FailedPrecondition),
+        // Waiting does not empty a repository, so it does not count as in use.
+        Exception::OperationNotPermitted
+        | Exception::InvalidRequestException
+        | Exception::RepositoryNotEmptyException => (ErrorKind::Invalid, Code::FailedPrecondition),
         Exception::TooManyRules | Exception::TooManyCertificates | Exception::LimitExceeded => {
-            Code::ResourceExhausted
+            (ErrorKind::LimitExceeded, Code::ResourceExhausted)
         }
-        Exception::Stale => Code::Aborted,
+        Exception::Stale => (ErrorKind::Transient, Code::Aborted),
     }
 }
 
@@ -221,5 +309,34 @@ mod tests {
             forwarded.metadata().get(Cause::METADATA).unwrap(),
             "TaskNotFound"
         );
+    }
+
+    #[test]
+    fn conversions_keep_the_kind() {
+        let missing = Rejection::client("").because(Cause::UnknownTaskDefinition);
+        let errors: [(ApiError, ErrorKind); 10] = [
+            (fault("Code", ""), ErrorKind::Invalid),
+            (not_found("Code", ""), ErrorKind::NotFound),
+            (already_exists("Code", ""), ErrorKind::AlreadyExists),
+            (in_use("Code", ""), ErrorKind::InUse),
+            (limit_exceeded("Code", ""), ErrorKind::LimitExceeded),
+            (denied(""), ErrorKind::Denied),
+            (missing.into(), ErrorKind::NotFound),
+            (
+                Rejection::new(Exception::ResourceInUse, "").into(),
+                ErrorKind::InUse,
+            ),
+            (
+                Rejection::new(Exception::Stale, "").into(),
+                ErrorKind::Transient,
+            ),
+            (Status::unavailable("").into(), ErrorKind::Transient),
+        ];
+        for (error, kind) in errors {
+            assert_eq!(error.kind(), kind);
+            let forwarded = ApiError::from(Status::from(error));
+            assert_eq!(forwarded.kind(), kind);
+            assert_eq!(Fault::from(forwarded).kind, kind);
+        }
     }
 }

@@ -39,7 +39,7 @@ mod xml;
 pub mod yaml;
 
 pub use answer::WireResponse;
-pub use fault::Fault;
+pub use fault::{ErrorKind, Fault};
 
 /// Returns a text as it stands in a URL.
 #[must_use]

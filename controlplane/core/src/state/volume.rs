@@ -21,7 +21,7 @@ use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::task::{DesiredStatus, Task};
 use crate::state::task_definition::TaskDefinition;
 use crate::state::task_definition::validate::is_name;
-use crate::{Rejection, Timestamp};
+use crate::{Detail, Rejection, Timestamp};
 pub use change::{Storage, VolumeChange};
 pub use dispute::{CopyCheck, HostCopy};
 pub use job::{Job, JobKind, Part, Phase};
@@ -151,7 +151,8 @@ impl ClusterState {
             "Volume {} is in use by task {task}{}",
             id.name,
             advice.unwrap_or_default()
-        )))
+        ))
+        .with_detail(Detail::InUse))
     }
 
     /// Explains how to stop the task that is using the volume.
@@ -215,6 +216,7 @@ pub(crate) fn unknown(id: &VolumeId) -> Rejection {
         "There is no volume {} in cluster {}. {LIST_VOLUMES}",
         id.name, id.cluster
     ))
+    .with_detail(Detail::NotFound)
 }
 
 impl ClusterState {

@@ -9,6 +9,7 @@ mod capacity;
 mod dialects;
 mod doctor;
 mod efs;
+mod error_kinds;
 mod express;
 mod indirect;
 mod key_rotation;

@@ -23,7 +23,7 @@ use crate::api::aws::tags::{self, Pairs, Tagged};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::seconds;
-use crate::error::ApiError;
+use crate::error::{ApiError, not_found};
 use crate::store::document;
 use resource_id::{ResourceId, as_written, selects};
 
@@ -54,7 +54,7 @@ impl Tagged for ScalableTarget {
         let mut targets = document::readable::<Self>(state).into_iter();
         let Some(found) = targets.find(|target| arn(state, &target.resource) == wanted) else {
             let text = format!("No scalable target has the ARN {wanted}");
-            return Err(Fault::new("ResourceNotFoundException", text).into());
+            return Err(not_found("ResourceNotFoundException", text));
         };
         Ok((found.resource.clone(), found))
     }
@@ -80,7 +80,7 @@ fn missing(resource: &str) -> ApiError {
     let text = format!(
         "No scalable target registered for service namespace: {NAMESPACE}, resource ID: {resource}, scalable dimension: {DIMENSION}"
     );
-    Fault::new("ObjectNotFoundException", text).into()
+    not_found("ObjectNotFoundException", text)
 }
 
 /// Rejects any namespace or dimension other than an ECS service's desired count.

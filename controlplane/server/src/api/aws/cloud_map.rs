@@ -6,14 +6,13 @@ pub(crate) mod service;
 use roadstead_core::ClusterState;
 use roadstead_core::state::document::cloud_map::{Kind, Resource, find, id_of};
 use roadstead_core::state::service::{Service, ServiceStatus, check_tags, is_dns_name};
-use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
 use crate::api::aws::tags::{self, Pairs, Tagged};
 use crate::api::{Api, operations};
 use crate::convert::seconds;
 use crate::convert::tag::{self, Tag};
-use crate::error::ApiError;
+use crate::error::{ApiError, already_exists, fault, not_found};
 use crate::store::document;
 use crate::{clock, id};
 
@@ -46,7 +45,7 @@ impl Tagged for Resource {
 
     fn of_arn(state: &ClusterState, arn: &str) -> Result<(String, Self), ApiError> {
         let found = find(state, arn)?.ok_or_else(|| {
-            fault(
+            not_found(
                 "ResourceNotFoundException",
                 format!("{arn} does not exist."),
             )
@@ -120,7 +119,7 @@ async fn store(resource: Resource, api: &Api, taken: &'static str) -> Result<Res
         {
             Ok(None)
         }
-        Some(known) => Err(fault(
+        Some(known) => Err(already_exists(
             taken,
             format!("{} exists already, as {}.", known.name, known.id),
         )),
@@ -222,10 +221,6 @@ fn active_services(state: &ClusterState) -> impl Iterator<Item = &Service> {
         .filter(|service| service.status == ServiceStatus::Active)
 }
 
-fn fault(code: &'static str, text: String) -> ApiError {
-    Fault::new(code, text).into()
-}
-
 fn invalid(text: &str) -> ApiError {
-    fault("InvalidInput", text.to_owned())
+    fault("InvalidInput", text)
 }

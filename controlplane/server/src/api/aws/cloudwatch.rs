@@ -17,7 +17,7 @@ use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::tag::{Tag, pairs, told};
 use crate::convert::{seconds, within};
-use crate::error::ApiError;
+use crate::error::{ApiError, not_found};
 use crate::store::document;
 
 /// Per-request limit.
@@ -254,5 +254,5 @@ async fn delete(api: &Api, request: DeleteAlarmsRequest) -> Result<Nothing, ApiE
 
 fn unknown(name: &str) -> ApiError {
     let text = format!("There is no alarm {name}");
-    Fault::new("ResourceNotFound", text).into()
+    not_found("ResourceNotFound", text)
 }

@@ -13,7 +13,7 @@ use super::tags::{
 };
 use crate::api::{Api, operations};
 use crate::convert::tag::{self, Tag};
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, fault, not_found};
 use crate::store::document;
 
 operations! {
@@ -106,7 +106,7 @@ async fn delete(api: &Api, request: DeleteDashboardsRequest) -> Result<Value, Ap
 
 fn find(state: &ClusterState, name: &str) -> Result<Dashboard, ApiError> {
     document::find(state, name)?.ok_or_else(|| {
-        fault(
+        not_found(
             "ResourceNotFound",
             format!("Dashboard {name} does not exist"),
         )

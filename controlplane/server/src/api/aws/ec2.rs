@@ -24,7 +24,6 @@ mod vpc;
 pub(super) mod zone;
 
 use roadstead_core::Rejection;
-use roadstead_wire::Fault;
 use security_group::rule;
 
 use crate::api::operations;
@@ -139,7 +138,7 @@ operations! {
 
 /// Builds a not-found error with the given EC2 error code.
 fn not_found(code: &str, what: &str, id: &str) -> ApiError {
-    Fault::new(code, format!("The {what} '{id}' does not exist")).into()
+    crate::error::not_found(code, format!("The {what} '{id}' does not exist"))
 }
 
 /// Rejects a missing or empty parameter.

@@ -16,7 +16,6 @@ use roadstead_core::ClusterState;
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::document::repository::{Encryption, Exclusion, Repository, Scanning};
 use roadstead_core::state::registry::{RepositoryChange, unknown_repository};
-use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -27,7 +26,7 @@ use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::tag::{Tag, pairs};
 use crate::convert::{given, seconds};
-use crate::error::ApiError;
+use crate::error::{ApiError, already_exists};
 use crate::store::document;
 
 operations! {
@@ -198,7 +197,7 @@ pub(in crate::api) async fn add(api: &Api, repository: &Repository) -> Result<()
             let text = format!(
                 "The repository with name '{name}' already exists in the registry with id '{id}'"
             );
-            return Err(Fault::new("RepositoryAlreadyExistsException", text).into());
+            return Err(already_exists("RepositoryAlreadyExistsException", text));
         }
         Ok(Some(repository.clone()))
     });

@@ -14,7 +14,7 @@ use roadstead_core::arn::short_name;
 use roadstead_core::difference::EFS_BACKUPS;
 use roadstead_core::state::document::file_system::FileSystem;
 use roadstead_core::state::settings::efs::Assumption;
-use roadstead_wire::Fault;
+use roadstead_wire::{ErrorKind, Fault};
 use serde_json::{Value, json};
 
 use super::without_nulls;
@@ -149,11 +149,13 @@ fn invalid(message: impl Into<String>) -> ApiError {
 fn not_found(code: &str, message: String) -> ApiError {
     Fault::new(code, message)
         .with_status(StatusCode::NOT_FOUND)
+        .with_kind(ErrorKind::NotFound)
         .into()
 }
 
-fn conflict(code: &str, message: String) -> ApiError {
+fn conflict(kind: ErrorKind, code: &str, message: String) -> ApiError {
     Fault::new(code, message)
         .with_status(StatusCode::CONFLICT)
+        .with_kind(kind)
         .into()
 }

@@ -17,7 +17,7 @@ use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::tag::{Tag, pairs};
 use crate::convert::{named, simple_name, within};
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, fault, not_found};
 use crate::store::document;
 
 operations! {
@@ -49,11 +49,11 @@ fn find(state: &ClusterState, reference: &str) -> Result<EventRule, ApiError> {
         .split_once(":rule/")
         .filter(|_| reference.starts_with("arn:"))
         .map_or(reference, |(_, name)| name);
-    document::find(state, name)?.ok_or_else(|| not_found(name))
+    document::find(state, name)?.ok_or_else(|| unknown_rule(name))
 }
 
-fn not_found(rule: &str) -> ApiError {
-    fault(
+fn unknown_rule(rule: &str) -> ApiError {
+    not_found(
         "ResourceNotFoundException",
         format!("Rule {rule:.64} does not exist on EventBus default."),
     )
@@ -62,7 +62,7 @@ fn not_found(rule: &str) -> ApiError {
 fn check_bus(bus: &str) -> Result<(), ApiError> {
     match bus.rsplit('/').next() {
         Some("" | "default") => Ok(()),
-        _ => Err(fault(
+        _ => Err(not_found(
             "ResourceNotFoundException",
             format!("Event bus {bus:.100} does not exist. Roadstead has only the default bus."),
         )),
@@ -272,7 +272,7 @@ async fn switch(api: &Api, request: &RuleRequest, is_enabled: bool) -> Result<Va
     change(api, &request.name, &request.event_bus_name, &|_, known| {
         Ok(Some(EventRule {
             is_enabled,
-            ..known.ok_or_else(|| not_found(&request.name))?
+            ..known.ok_or_else(|| unknown_rule(&request.name))?
         }))
     })
     .await

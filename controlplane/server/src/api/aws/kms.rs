@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::api::{Api, operations};
 use crate::clock;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, fault, not_found};
 use crate::store::document;
 
 operations! {
@@ -47,7 +47,7 @@ pub(super) fn resolve(
         reference.filter(|reference| !reference.is_empty() && !is_aws_managed(reference));
     reference
         .map(|reference| {
-            KmsKey::find(state, reference).ok_or_else(|| Rejection::invalid(not_found(reference)))
+            KmsKey::find(state, reference).ok_or_else(|| Rejection::invalid(unknown_key(reference)))
         })
         .transpose()
 }
@@ -79,10 +79,11 @@ pub(super) async fn seal(
 }
 
 fn find(state: &ClusterState, reference: &str) -> Result<KmsKey, ApiError> {
-    KmsKey::find(state, reference).ok_or_else(|| fault("NotFoundException", not_found(reference)))
+    KmsKey::find(state, reference)
+        .ok_or_else(|| not_found("NotFoundException", unknown_key(reference)))
 }
 
-fn not_found(reference: &str) -> String {
+fn unknown_key(reference: &str) -> String {
     format!("KMS key '{reference:.256}' does not exist in this control plane.")
 }
 

@@ -22,7 +22,7 @@ use crate::api::aws::{Nothing, without_nulls};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::{given, within};
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, not_found};
 use crate::store::document;
 
 operations! {
@@ -71,7 +71,7 @@ const DEFAULT_PAGE: usize = 50;
 
 async fn delete_document<T: Document>(api: &Api, name: &str) -> Result<(), ApiError> {
     let missing = || {
-        fault(
+        not_found(
             "ResourceNotFoundException",
             format!("{name:.100} does not exist."),
         )

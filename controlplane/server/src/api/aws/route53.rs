@@ -13,7 +13,7 @@ use super::elb::report;
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::date;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, not_found};
 use crate::store::document;
 
 operations! {
@@ -46,7 +46,7 @@ fn find(state: &ClusterState, id: &str) -> Result<Zone, ApiError> {
         .into_iter()
         .find(|zone| zone.id() == short_id(id));
     zone.ok_or_else(|| {
-        fault(
+        not_found(
             "NoSuchHostedZone",
             format!("No hosted zone found with ID: {id}"),
         )
@@ -82,7 +82,7 @@ async fn get_change(api: &Api, request: IdRequest) -> Result<Value, ApiError> {
     let revision = revision
         .filter(|revision| *revision <= newest)
         .ok_or_else(|| {
-            fault(
+            not_found(
                 "NoSuchChange",
                 format!("No change found with ID: {}", request.id),
             )

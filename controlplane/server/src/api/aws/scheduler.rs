@@ -17,7 +17,7 @@ use super::{tags, without_nulls};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::seconds;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, already_exists, not_found};
 use crate::store::document;
 
 operations! {
@@ -49,7 +49,7 @@ fn key_of(schedule: &ScheduleDefinition) -> String {
 
 fn find(state: &ClusterState, key: &str) -> Result<EventSchedule, ApiError> {
     document::find(state, key)?.ok_or_else(|| {
-        fault(
+        not_found(
             "ResourceNotFoundException",
             format!("Schedule {key:.130} does not exist."),
         )
@@ -82,7 +82,7 @@ async fn create(api: &Api, request: ScheduleDefinition) -> Result<Value, ApiErro
     if known.is_ok_and(|known| {
         request.client_token.is_none() || known.definition.client_token != request.client_token
     }) {
-        return Err(fault(
+        return Err(already_exists(
             "ConflictException",
             format!("Schedule {} already exists.", request.name),
         ));

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use roadstead_core::state::document::sns::Topic;
 use roadstead_core::{ClusterState, Rejection};
+use roadstead_wire::ErrorKind;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -118,7 +119,10 @@ struct ListRequest {}
 async fn delete(api: &Api, request: TopicRequest) -> Result<Value, ApiError> {
     let found = find(api, &*api.read().await?, &request.topic_arn);
     // As in AWS, deleting a topic twice succeeds.
-    if !matches!(&found, Err(ApiError::Fault(fault)) if fault.code == "NotFound") {
+    if !found
+        .as_ref()
+        .is_err_and(|error| error.kind() == ErrorKind::NotFound)
+    {
         document::change::<Topic>(api, &found?.name, |_, _| Ok(None)).await?;
     }
     Ok(json!({}))

@@ -6,7 +6,7 @@ use roadstead_core::ClusterState;
 use roadstead_core::policy::{Context, Decision, RequestPrincipal};
 use roadstead_core::state::principal::{Principal, Session};
 use roadstead_core::state::role::Role;
-use roadstead_wire::Fault;
+use roadstead_wire::{ErrorKind, Fault};
 use serde::{Deserialize, Serialize};
 use tracing::info;
 
@@ -91,7 +91,7 @@ struct AssumeRoleResponse {
 }
 
 fn denied(text: String) -> ApiError {
-    let fault = Fault::new("AccessDenied", text);
+    let fault = Fault::new("AccessDenied", text).with_kind(ErrorKind::Denied);
     fault.with_status(http::StatusCode::FORBIDDEN).into()
 }
 

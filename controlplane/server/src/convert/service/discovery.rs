@@ -11,7 +11,7 @@ use roadstead_proto::ecs;
 
 use super::request::all;
 use crate::convert::{given, within};
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, not_found};
 
 const MAX_CONFIGURATION_SIZE: usize = 16 << 10;
 
@@ -78,7 +78,7 @@ pub(crate) fn service_connect(
             "A namespace in serviceConnectConfiguration or in the cluster's serviceConnectDefaults",
         )?;
         let Some(namespace) = cloud_map::namespace_named(state, named)? else {
-            return Err(fault(
+            return Err(not_found(
                 "NamespaceNotFoundException",
                 format!(
                     "Cloud Map has no namespace {named}. Make one with `aws servicediscovery create-http-namespace`."

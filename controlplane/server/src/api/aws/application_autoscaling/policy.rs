@@ -9,7 +9,6 @@ use roadstead_core::state::document::scaling_policy::{
     ScalingPolicy, StepScalingPolicyConfiguration, TargetTrackingScalingPolicyConfiguration, arn,
     key,
 };
-use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
 use super::resource_id::{ResourceId, as_written, selects};
@@ -17,7 +16,7 @@ use super::{DIMENSION, NAMESPACE, Nothing, ScalableTarget, check, invalid, missi
 use crate::api::Api;
 use crate::clock;
 use crate::convert::seconds;
-use crate::error::ApiError;
+use crate::error::{ApiError, not_found};
 use crate::store::document;
 
 #[derive(Debug, Serialize)]
@@ -120,7 +119,7 @@ pub(super) async fn put(
 
 fn unknown(name: &str) -> ApiError {
     let text = format!("No scaling policy found for {name}");
-    Fault::new("ObjectNotFoundException", text).into()
+    not_found("ObjectNotFoundException", text)
 }
 
 #[derive(Debug, Default, Deserialize)]

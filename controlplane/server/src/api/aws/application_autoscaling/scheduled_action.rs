@@ -3,7 +3,6 @@
 use roadstead_core::ClusterState;
 use roadstead_core::arn::name_id;
 use roadstead_core::state::document::scheduled_action::{ScalableTargetAction, ScheduledAction};
-use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
 use super::resource_id::{ResourceId, as_written, selects};
@@ -11,7 +10,7 @@ use super::{DIMENSION, NAMESPACE, Nothing, ScalableTarget, check, invalid, missi
 use crate::api::Api;
 use crate::clock;
 use crate::convert::seconds;
-use crate::error::ApiError;
+use crate::error::{ApiError, not_found};
 use crate::store::document;
 
 /// Action names are scoped to their target. The separator is safe because resource IDs contain no spaces.
@@ -178,7 +177,7 @@ pub(super) async fn delete(
     let deleted = document::change(api, &key, |_, known: Option<ScheduledAction>| {
         known.ok_or_else(|| {
             let text = format!("No scheduled action found for {name}");
-            ApiError::from(Fault::new("ObjectNotFoundException", text))
+            not_found("ObjectNotFoundException", text)
         })?;
         Ok(None)
     });

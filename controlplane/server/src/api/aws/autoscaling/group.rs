@@ -14,7 +14,7 @@ use crate::api::aws::ec2::stored::{self, Fields, stored_requests, with_settings}
 use crate::clock;
 use crate::convert::date;
 use crate::convert::dns::require;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, already_exists, not_found};
 use crate::store::document;
 
 /// A group has exactly one of these.
@@ -115,7 +115,7 @@ pub(super) async fn create(api: &Api, request: GroupRequest) -> Result<Value, Ap
     )?;
     document::change(api, name, |state, stored| {
         if stored.is_some() {
-            return Err(fault(
+            return Err(already_exists(
                 "AlreadyExists",
                 format!("The Auto Scaling group {name} already exists"),
             ));
@@ -139,9 +139,13 @@ pub(super) async fn update(api: &Api, request: GroupRequest) -> Result<Value, Ap
     .await
 }
 
-pub(super) fn find(state: &ClusterState, name: &str) -> Result<AutoScalingGroup, Rejection> {
-    document::find(state, name)?
-        .ok_or_else(|| Rejection::validation(format!("Auto Scaling group {name} not found")))
+pub(super) fn find(state: &ClusterState, name: &str) -> Result<AutoScalingGroup, ApiError> {
+    document::find(state, name)?.ok_or_else(|| {
+        not_found(
+            "ValidationError",
+            format!("Auto Scaling group {name} not found"),
+        )
+    })
 }
 
 pub(super) async fn change(

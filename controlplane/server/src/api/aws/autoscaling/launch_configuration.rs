@@ -1,6 +1,5 @@
 //! Launch configurations, which older projects use instead of launch templates.
 
-use roadstead_core::Rejection;
 use roadstead_core::state::document::compute::LaunchConfiguration;
 use serde_json::{Value, json};
 
@@ -10,7 +9,7 @@ use crate::api::aws::ec2::stored::{self, stored_requests, with_settings};
 use crate::clock;
 use crate::convert::date;
 use crate::convert::dns::require;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, already_exists, not_found};
 use crate::store::document;
 
 stored_requests! {
@@ -32,7 +31,7 @@ pub(super) async fn create(api: &Api, request: ConfigurationRequest) -> Result<V
         "LaunchConfigurationName must have 1 to 255 characters.",
     )?;
     document::change(api, name, |_, stored| match stored {
-        Some(_) => Err(fault(
+        Some(_) => Err(already_exists(
             "AlreadyExists",
             format!("The launch configuration {name} already exists"),
         )),
@@ -71,7 +70,10 @@ pub(super) async fn delete(api: &Api, request: ConfigurationRequest) -> Result<V
     let name = request.0.text("LaunchConfigurationName");
     document::change::<LaunchConfiguration>(api, name, |_, stored| {
         stored.ok_or_else(|| {
-            Rejection::validation(format!("Launch configuration {name} not found"))
+            not_found(
+                "ValidationError",
+                format!("Launch configuration {name} not found"),
+            )
         })?;
         Ok(None)
     })

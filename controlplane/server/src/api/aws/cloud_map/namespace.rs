@@ -6,12 +6,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{
-    IdRequest, Kind, ListRequest, Operation, Resource, Summary, active_services, arn, fault, find,
-    id_of, new_resource, store, summary,
+    IdRequest, Kind, ListRequest, Operation, Resource, Summary, active_services, arn, find, id_of,
+    new_resource, store, summary,
 };
 use crate::api::Api;
 use crate::convert::tag::Tag;
-use crate::error::ApiError;
+use crate::error::{ApiError, in_use, not_found};
 use crate::store::document;
 
 #[derive(Debug, Default, Deserialize)]
@@ -125,7 +125,7 @@ pub(super) async fn delete(api: &Api, request: IdRequest) -> Result<Operation, A
             .map(|resource| resource.name)
             .or_else(|| connected.map(|service| service.id.to_string()))
         {
-            Some(user) => Err(fault(
+            Some(user) => Err(in_use(
                 "ResourceInUse",
                 format!("Namespace {name} has service {user}; delete that first."),
             )),
@@ -145,7 +145,7 @@ pub(super) async fn get_operation(api: &Api, request: Operation) -> Result<Value
         }
         ("UPDATE_SERVICE", Some(_)) => "SERVICE",
         _ => {
-            return Err(fault(
+            return Err(not_found(
                 "OperationNotFound",
                 format!("There is no operation {id}."),
             ));
@@ -161,7 +161,7 @@ pub(crate) fn for_cluster(
 ) -> Result<(String, Option<Command>), ApiError> {
     match namespace_named(state, text)? {
         Some(known) => Ok((arn(state, &known.id), None)),
-        None if text.starts_with("arn:") => Err(fault(
+        None if text.starts_with("arn:") => Err(not_found(
             "NamespaceNotFoundException",
             format!("There is no namespace {text}."),
         )),
@@ -178,7 +178,7 @@ pub(crate) fn for_cluster(
 pub(super) fn existing(state: &ClusterState, id: &str) -> Result<Resource, ApiError> {
     let found = find(state, id)?.filter(|resource| resource.service().is_none());
     found.ok_or_else(|| {
-        fault(
+        not_found(
             "NamespaceNotFound",
             format!("There is no namespace {id:?}."),
         )

@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{
-    IdRequest, Kind, ListRequest, Operation, Resource, Summary, active_services, fault, find,
-    id_of, invalid, namespace, new_resource, store, summary,
+    IdRequest, Kind, ListRequest, Operation, Resource, Summary, active_services, find, id_of,
+    invalid, namespace, new_resource, store, summary,
 };
 use crate::api::Api;
 use crate::convert::tag::Tag;
-use crate::error::ApiError;
+use crate::error::{ApiError, in_use, not_found};
 use crate::store::document;
 
 #[derive(Debug, Default, Deserialize)]
@@ -145,7 +145,7 @@ pub(super) async fn delete(api: &Api, request: IdRequest) -> Result<Value, ApiEr
     let deleted = document::change(api, id, |state, _: Option<Resource>| {
         existing(state, id)?;
         match registered(state, id).next() {
-            Some((user, _)) => Err(fault(
+            Some((user, _)) => Err(in_use(
                 "ResourceInUse",
                 format!(
                     "Service {} registers its tasks with {id}; update or delete it first.",
@@ -215,7 +215,7 @@ fn check(config: &DnsConfig) -> Result<(), ApiError> {
 fn existing(state: &ClusterState, id: &str) -> Result<Resource, ApiError> {
     let found = find(state, id)?.filter(|resource| resource.service().is_some());
     found.ok_or_else(|| {
-        fault(
+        not_found(
             "ServiceNotFound",
             format!("Cloud Map has no service {id:?}."),
         )

@@ -9,12 +9,12 @@ use serde_json::{Value, json};
 use super::{check_name, group, require};
 use crate::api::Api;
 use crate::convert::tag::{self, Tag};
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, already_exists, fault, not_found};
 use crate::store::document;
 
 pub(super) fn find(state: &ClusterState, name: &str) -> Result<CodeDeployApplication, ApiError> {
     document::find(state, name)?.ok_or_else(|| {
-        fault(
+        not_found(
             "ApplicationDoesNotExistException",
             format!("No application found for name: {name}"),
         )
@@ -37,7 +37,7 @@ pub(super) async fn create(api: &Api, request: ApplicationRequest) -> Result<Val
         "computePlatform must be ECS.",
     )?;
     document::change(api, name, |_, stored| match stored {
-        Some(_) => Err(fault(
+        Some(_) => Err(already_exists(
             "ApplicationAlreadyExistsException",
             format!("The application {name} already exists."),
         )),

@@ -16,7 +16,7 @@ use crate::api::aws::ecs::{service, service_deployment};
 use crate::clock;
 use crate::convert::service::history::{Entry, entries, hook_id};
 use crate::effects::automation;
-use crate::error::{ApiError, DENIED, fault};
+use crate::error::{ApiError, denied, fault, limit_exceeded, not_found};
 use crate::store::document;
 
 #[derive(Debug, Default, Deserialize)]
@@ -48,7 +48,7 @@ pub(super) async fn create(api: &Api, request: CreateDeploymentRequest) -> Resul
         .deployment_in_progress()
         .filter(|deployment| deployment.progress.keeps_old_tasks())
     {
-        return Err(fault(
+        return Err(limit_exceeded(
             "DeploymentLimitExceededException",
             format!(
                 "The deployment group already has the active deployment d-{}.",
@@ -87,12 +87,8 @@ pub(super) async fn create(api: &Api, request: CreateDeploymentRequest) -> Resul
 
 /// A deployment group lets others deploy its service. In AWS the group's role limits that; here its author's permissions do.
 fn check_author(state: &ClusterState, group: &DeploymentGroup) -> Result<(), ApiError> {
-    automation::authorize(state, &Automation::DeploymentGroup(group.key())).map_err(|reason| {
-        fault(
-            DENIED,
-            format!("The deployment group cannot deploy: {reason}."),
-        )
-    })
+    automation::authorize(state, &Automation::DeploymentGroup(group.key()))
+        .map_err(|reason| denied(format!("The deployment group cannot deploy: {reason}.")))
 }
 
 pub(in crate::api) fn find<'a>(
@@ -108,7 +104,7 @@ pub(in crate::api) fn find<'a>(
             Some((group, entry))
         });
     found.ok_or_else(|| {
-        fault(
+        not_found(
             "DeploymentDoesNotExistException",
             format!("The deployment {id} does not exist."),
         )

@@ -9,12 +9,12 @@ use super::settings::{ALL_AT_ONCE, DeploymentGroupRequest};
 use super::{application, check_name, invalid};
 use crate::api::Api;
 use crate::convert::tag;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, already_exists, not_found};
 use crate::store::document;
 
 pub(super) fn find(state: &ClusterState, key: &str) -> Result<DeploymentGroup, ApiError> {
     document::find(state, key)?.ok_or_else(|| {
-        fault(
+        not_found(
             "DeploymentGroupDoesNotExistException",
             format!("The deployment group {key} does not exist."),
         )
@@ -49,7 +49,7 @@ pub(super) async fn create(api: &Api, request: DeploymentGroupRequest) -> Result
     let key = request.key();
     document::change(api, &key, |state, stored| {
         if stored.is_some() {
-            return Err(fault(
+            return Err(already_exists(
                 "DeploymentGroupAlreadyExistsException",
                 format!("The deployment group {key} already exists."),
             ));

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::{invalid, require};
 use crate::convert::name;
 use crate::convert::tag::Tag;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, not_found};
 
 pub(super) const ALL_AT_ONCE: &str = "CodeDeployDefault.ECSAllAtOnce";
 
@@ -315,7 +315,7 @@ fn strategy(config_name: &str) -> Result<ecs::DeploymentConfiguration, ApiError>
         Some("Linear10PercentEvery1Minutes") => ("LINEAR", 1),
         Some("Linear10PercentEvery3Minutes") => ("LINEAR", 3),
         _ => {
-            return Err(fault(
+            return Err(not_found(
                 "DeploymentConfigDoesNotExistException",
                 format!(
                     "{config_name} is not one of the predefined ECS configurations, such as {ALL_AT_ONCE}."

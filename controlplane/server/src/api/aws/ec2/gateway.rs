@@ -8,7 +8,7 @@ use super::filter::FilterPaths;
 use super::resource::{self, Context, CreateInVpcRequest, Resource, describe_handler};
 use super::tag::{self, TagSpecification};
 use crate::api::Api;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, already_exists, not_found};
 use crate::id;
 
 impl Resource for InternetGateway {
@@ -71,7 +71,7 @@ pub(super) async fn attach(api: &Api, request: InternetGatewayRequest) -> Result
             .vpc
             .replace(resource::find::<Vpc>(state, &request.vpc_id)?.id)
         {
-            Some(vpc) => Err(fault(
+            Some(vpc) => Err(already_exists(
                 "Resource.AlreadyAssociated",
                 format!("{} is already attached to {vpc}", gateway.id),
             )),
@@ -85,7 +85,7 @@ pub(super) async fn detach(api: &Api, request: InternetGatewayRequest) -> Result
     resource::change::<InternetGateway>(api, &request.internet_gateway_id, &|_, gateway| {
         let detached = gateway.vpc.take_if(|vpc| *vpc == request.vpc_id);
         detached.map(drop).ok_or_else(|| {
-            fault(
+            not_found(
                 "Gateway.NotAttached",
                 format!("{} is not attached to {}", gateway.id, request.vpc_id),
             )

@@ -12,7 +12,7 @@ use super::tag::{self, TagSpecification};
 use super::{not_found, required};
 use crate::api::Api;
 use crate::convert::date;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, already_exists, fault};
 use crate::store::document;
 use crate::{clock, id};
 
@@ -78,7 +78,7 @@ pub(super) async fn import(api: &Api, request: ImportKeyPairRequest) -> Result<V
         created_at: clock::now(),
     };
     document::change(api, &key.id, |_, stored| match stored {
-        Some(_) => Err(fault(
+        Some(_) => Err(already_exists(
             "InvalidKeyPair.Duplicate",
             format!("The key pair '{}' already exists", key.name),
         )),

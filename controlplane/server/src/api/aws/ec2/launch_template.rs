@@ -12,7 +12,7 @@ use super::tag::{self, TagSpecification};
 use super::{not_found, required};
 use crate::api::Api;
 use crate::convert::date;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, already_exists};
 use crate::store::document;
 use crate::{clock, id};
 
@@ -173,7 +173,7 @@ pub(super) async fn create(api: &Api, mut request: TemplateRequest) -> Result<Va
     template.tags = tag::initial(std::mem::take(&mut request.tag_specification));
     let state = document::change(api, &template.id, |_, stored| match stored {
         Some(stored) if request.own_version(&stored).is_some() => Ok(Some(stored)),
-        Some(_) => Err(fault(
+        Some(_) => Err(already_exists(
             "InvalidLaunchTemplateName.AlreadyExistsException",
             format!("The launch template '{}' already exists", template.name),
         )),

@@ -15,7 +15,7 @@ use super::resource::{
 };
 use super::{not_found, tag};
 use crate::api::Api;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, already_exists, fault};
 use crate::id;
 
 /// The number of the final entry, which denies everything.
@@ -248,7 +248,7 @@ pub(super) async fn create_entry(api: &Api, request: EntryRequest) -> Result<Val
     resource::change(api, &request.network_acl_id, &|state, acl| {
         let entry = request.to_entry(state, acl)?;
         if request.position(acl).is_some() {
-            return Err(fault(
+            return Err(already_exists(
                 "NetworkAclEntryAlreadyExists",
                 format!("Network ACL entry {} already exists", entry.number),
             ));

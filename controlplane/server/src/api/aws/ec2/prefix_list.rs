@@ -13,7 +13,7 @@ use super::resource::{self, Context, Resource, describe_handler, invalid, parse_
 use super::tag::{self, TagSpecification};
 use super::{endpoint, required};
 use crate::api::Api;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, fault, limit_exceeded};
 use crate::id;
 use crate::store::document;
 
@@ -93,7 +93,7 @@ fn add(list: &mut PrefixList, entries: &[Entry]) -> Result<(), ApiError> {
             "The prefix list can have at most {} entries",
             list.max_entries
         );
-        return Err(fault("PrefixListMaxEntriesExceeded", message));
+        return Err(limit_exceeded("PrefixListMaxEntriesExceeded", message));
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::filter::{self, Filter, FilterPaths};
 use super::not_found;
 use crate::api::Api;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, fault, in_use};
 use crate::store::document::{self, Document};
 
 pub(in crate::api) trait Resource: Document + Identified + Clone + Sync {
@@ -121,7 +121,7 @@ pub(super) async fn delete<T: Resource>(
             ));
         }
         match dependent(state, &find(state, id)?)? {
-            Some(user) => Err(fault(
+            Some(user) => Err(in_use(
                 "DependencyViolation",
                 format!("{id} cannot be deleted because {user} depends on it"),
             )),

@@ -16,7 +16,7 @@ use super::resource::{
 use super::stored::{self, response_form, stored_requests};
 use super::{not_found, tag};
 use crate::api::Api;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, already_exists};
 use crate::id;
 
 /// The prefix of a target's ID, and its field in a request. A VPC endpoint is not a valid target, because it would be a firewall.
@@ -190,7 +190,7 @@ pub(super) async fn create_route(api: &Api, request: RouteRequest) -> Result<Val
     resource::change::<RouteTable>(api, request.0.text("RouteTableId"), &|state, table| {
         let target = request.target(state)?;
         match table.routes.insert(destination.clone(), target.clone()) {
-            Some(old) if old != target => Err(fault(
+            Some(old) if old != target => Err(already_exists(
                 "RouteAlreadyExists",
                 format!("The route to {destination} already exists"),
             )),
@@ -241,7 +241,7 @@ pub(super) async fn associate(api: &Api, request: AssociationRequest) -> Result<
         .route_table
         .filter(|table| *table != request.route_table_id)
     {
-        return Err(fault(
+        return Err(already_exists(
             "Resource.AlreadyAssociated",
             format!("{} is already associated with {other}", subnet.id),
         ));

@@ -17,7 +17,7 @@ use super::filter::{Filter, fits, of_tags};
 use super::tag::{Edit, TagSpecification};
 use super::{not_found, required, resource};
 use crate::api::Api;
-use crate::error::ApiError;
+use crate::error::{ApiError, already_exists, in_use};
 use crate::id;
 use crate::store::document;
 use permission::permissions;
@@ -121,7 +121,7 @@ pub(super) async fn create(
             .any(|group| group.name == name && group.vpc == vpc)
         {
             let text = format!("The security group '{name}' already exists for VPC '{own}'");
-            return Err(Fault::new("InvalidGroup.Duplicate", text).into());
+            return Err(already_exists("InvalidGroup.Duplicate", text));
         }
         Ok(Some(SecurityGroup {
             id: id.clone(),
@@ -254,7 +254,7 @@ pub(super) async fn delete(
         }
         if let Some(user) = user_of(state, &id)? {
             let text = format!("resource {id} has a dependent object: {user}");
-            return Err(Fault::new("DependencyViolation", text).into());
+            return Err(in_use("DependencyViolation", text));
         }
         Ok(None)
     });

@@ -19,7 +19,7 @@ use super::resource::{
 };
 use super::tag::{self, TagSpecification};
 use crate::api::Api;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, fault, in_use, limit_exceeded};
 use crate::id;
 use crate::store::document;
 
@@ -221,7 +221,10 @@ pub(super) async fn associate_range(
             }
             Some(range) => vpc.secondary_ranges.push(range),
             None if vpc.ipv6_range.is_some() => {
-                return Err(fault("CidrLimitExceeded", "A VPC can have one IPv6 range"));
+                return Err(limit_exceeded(
+                    "CidrLimitExceeded",
+                    "A VPC can have one IPv6 range",
+                ));
             }
             None => vpc.ipv6_range = Some(new_ipv6_range()),
         }
@@ -273,7 +276,7 @@ pub(super) async fn disassociate_range(
         match first(state, |subnet: &Subnet| {
             subnet.vpc == vpc.id && !contains(vpc, subnet)
         })? {
-            Some(subnet) => Err(fault(
+            Some(subnet) => Err(in_use(
                 "InvalidCidrBlock.InUse",
                 format!("{subnet} is in this range"),
             )),

@@ -2,7 +2,6 @@
 
 use roadstead_core::ClusterState;
 use roadstead_core::state::registry::{CacheRule, RegistrySettings};
-use roadstead_wire::Fault;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -10,7 +9,7 @@ use super::{page_of, without_nulls};
 use crate::api::Api;
 use crate::clock;
 use crate::convert::seconds;
-use crate::error::ApiError;
+use crate::error::{ApiError, already_exists, not_found};
 
 fn told(state: &ClusterState, prefix: &str, rule: &CacheRule) -> Value {
     without_nulls(json!({
@@ -23,11 +22,10 @@ fn told(state: &ClusterState, prefix: &str, rule: &CacheRule) -> Value {
 }
 
 fn unknown(prefix: &str) -> ApiError {
-    Fault::new(
+    not_found(
         "PullThroughCacheRuleNotFoundException",
         format!("No cache has the prefix '{prefix}'; `ctl registry describe` lists them."),
     )
-    .into()
 }
 
 fn found<'a>(state: &'a ClusterState, prefix: &str) -> Result<&'a CacheRule, ApiError> {
@@ -78,11 +76,10 @@ pub(super) async fn create(
         .await?;
     let created = api.services.registry.configure(|settings| {
         match settings.cache_rules.insert(prefix.clone(), rule.clone()) {
-            Some(_) => Err(Fault::new(
+            Some(_) => Err(already_exists(
                 "PullThroughCacheRuleAlreadyExistsException",
                 format!("A cache has the prefix '{prefix}' already."),
-            )
-            .into()),
+            )),
             None => Ok(()),
         }
     });

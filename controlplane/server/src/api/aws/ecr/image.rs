@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::{about, page_of, scan, without_nulls};
 use crate::api::Api;
 use crate::convert::{seconds, within};
-use crate::error::ApiError;
+use crate::error::{ApiError, already_exists};
 use crate::registry::manifest::Manifest;
 use crate::registry::{self, Referrers};
 
@@ -147,11 +147,10 @@ pub(super) async fn put(api: &Api, request: PutImageRequest) -> Result<Value, Ap
         .into());
     }
     if id.find(&state.repository(name)?).is_ok() && state.registry.blob(&manifest.digest).is_ok() {
-        return Err(Fault::new(
+        return Err(already_exists(
             "ImageAlreadyExistsException",
             format!("Repository {name} has image '{}' already.", id.reference()?),
-        )
-        .into());
+        ));
     }
     api.services
         .registry

@@ -2,13 +2,12 @@
 
 use roadstead_core::Rejection;
 use roadstead_core::policy::Policy;
-use roadstead_wire::Fault;
 use serde::Deserialize;
 
 use super::{Repository, RepositorySettingResponse, change, found, said};
 use crate::api::Api;
 use crate::convert::given;
-use crate::error::ApiError;
+use crate::error::{ApiError, not_found};
 use crate::registry::lifecycle;
 
 #[derive(Debug, Default, Deserialize)]
@@ -46,7 +45,7 @@ fn lifecycle_policy(
             "Lifecycle policy does not exist for the repository with name '{}'",
             repository.name
         );
-        Fault::new("LifecyclePolicyNotFoundException", text)
+        not_found("LifecyclePolicyNotFoundException", text)
     })?;
     Ok(RepositorySettingResponse {
         lifecycle_policy_text: Some(text),
@@ -119,7 +118,7 @@ fn policy(api: &Api, repository: &Repository) -> Result<RepositorySettingRespons
             "Repository policy does not exist for the repository with name '{}'",
             repository.name
         );
-        Fault::new("RepositoryPolicyNotFoundException", text)
+        not_found("RepositoryPolicyNotFoundException", text)
     })?;
     Ok(RepositorySettingResponse {
         policy_text: Some(text),

@@ -12,7 +12,7 @@ use super::image::ImageId;
 use super::{about, page_of};
 use crate::api::Api;
 use crate::convert::seconds;
-use crate::error::ApiError;
+use crate::error::{ApiError, not_found};
 
 pub(super) fn status(scan: &Scan) -> Value {
     json!({"status": scan.status(), "description": scan.describe()})
@@ -85,7 +85,7 @@ pub(super) async fn describe(
     let digest = scanned(&contents, &request.image_id)?;
     let scan = contents.images[&digest].scan.as_ref();
     let scan = scan.ok_or_else(|| {
-        Fault::new(
+        not_found(
             "ScanNotFoundException",
             format!("Image {digest} has not been scanned; scan it with StartImageScan."),
         )

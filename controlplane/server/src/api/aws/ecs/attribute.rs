@@ -4,13 +4,12 @@
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::{Command, Rejection};
 use roadstead_proto::ecs::{ClusterSetting, UpdateClusterRequest, UpdateClusterResponse};
-use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
 use super::cluster;
 use crate::api::{Api, operations};
 use crate::convert::{name, within};
-use crate::error::ApiError;
+use crate::error::{ApiError, not_found};
 
 /// ECS's limit on attributes per request.
 const MAX_AT_ONCE: usize = 10;
@@ -152,7 +151,7 @@ async fn change(
         let known = state.container_instances.get(&target);
         if known.is_none_or(|instance| instance.cluster != cluster) {
             let text = format!("There is no container instance {target} in cluster {cluster}.");
-            return Err(Fault::new("TargetNotFoundException", text).into());
+            return Err(not_found("TargetNotFoundException", text));
         }
         let (added, removed) = decide(attribute);
         commands.push(Command::ChangeAttributes {

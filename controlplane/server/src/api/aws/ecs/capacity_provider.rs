@@ -9,7 +9,6 @@ use roadstead_core::state::document::capacity_provider::{
 };
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::ecs::{self, Failure};
-use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -17,7 +16,7 @@ pub(in crate::api) use self::association::set_default_strategy;
 use crate::api::{Api, missing, operations};
 use crate::convert::service::settings as convert;
 use crate::convert::{given, name, tag};
-use crate::error::ApiError;
+use crate::error::{ApiError, already_exists, fault, in_use, not_found};
 use crate::store::document;
 
 operations! {
@@ -89,14 +88,15 @@ fn short(name: &str) -> &str {
 }
 
 fn refuse(text: impl Into<String>) -> ApiError {
-    Fault::new("ClientException", text).into()
+    fault("ClientException", text)
 }
 
 /// Terraform looks for "capacity provider does not exist".
 fn unknown(name: &str) -> ApiError {
-    refuse(format!(
-        "The specified capacity provider does not exist: '{name}'."
-    ))
+    not_found(
+        "ClientException",
+        format!("The specified capacity provider does not exist: '{name}'."),
+    )
 }
 
 /// Returns a provider, unless it is a Managed Instances provider of a cluster other than the requested one.
@@ -201,9 +201,10 @@ async fn create(
         name,
         |_, known: Option<CapacityProvider>| match known {
             None => Ok(Some(provider.clone())),
-            Some(_) => Err(refuse(format!(
-                "The specified capacity provider '{name}' already exists."
-            ))),
+            Some(_) => Err(already_exists(
+                "ClientException",
+                format!("The specified capacity provider '{name}' already exists."),
+            )),
         },
     );
     created.await?;
@@ -337,10 +338,13 @@ async fn delete(
             clusters.find(|cluster| cluster.capacity_providers.iter().any(|own| own == name));
         match user {
             None => Ok(None),
-            Some(cluster) => Err(refuse(format!(
-                "The specified capacity provider is in use by cluster {}; remove it from the cluster first.",
-                cluster.name
-            ))),
+            Some(cluster) => Err(in_use(
+                "ClientException",
+                format!(
+                    "The specified capacity provider is in use by cluster {}; remove it from the cluster first.",
+                    cluster.name
+                ),
+            )),
         }
     });
     deleted.await?;

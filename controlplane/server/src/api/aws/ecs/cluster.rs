@@ -19,7 +19,7 @@ use crate::api::page::{PaginationParams, page};
 use crate::api::{Api, missing};
 use crate::convert::service::settings as convert;
 use crate::convert::{count, name, within};
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, in_use};
 use crate::store::document;
 
 pub(super) async fn create(
@@ -145,7 +145,7 @@ pub(super) async fn delete(
             "Cluster {name} has the Managed Instances capacity provider {}. Delete the provider first.",
             provider.name
         );
-        return Err(fault("ClusterContainsCapacityProviderException", text));
+        return Err(in_use("ClusterContainsCapacityProviderException", text));
     }
     let state = api
         .write(Command::DeleteCluster {

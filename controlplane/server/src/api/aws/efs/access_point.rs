@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use roadstead_core::ClusterState;
 use roadstead_core::arn::short_name;
 use roadstead_core::state::document::file_system::{AccessPoint, PosixUser, RootDirectory, arn};
+use roadstead_wire::ErrorKind;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -13,7 +14,7 @@ use super::{
 };
 use crate::api::Api;
 use crate::convert::tag::{Tag, pairs, told};
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, limit_exceeded};
 use crate::id;
 use crate::store::document;
 
@@ -55,12 +56,13 @@ pub(super) async fn create(
                 .find(|(_, other)| other.client_token == point.client_token)
             {
                 return Err(conflict(
+                    ErrorKind::AlreadyExists,
                     "AccessPointAlreadyExists",
                     format!("Access point {other} already has this client token."),
                 ));
             }
             if points.len() >= MAX_ACCESS_POINTS {
-                return Err(fault(
+                return Err(limit_exceeded(
                     "AccessPointLimitExceeded",
                     format!("A file system can have {MAX_ACCESS_POINTS} access points."),
                 ));

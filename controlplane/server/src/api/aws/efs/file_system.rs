@@ -5,6 +5,7 @@ use roadstead_core::state::document::file_system::{EXPORT_TAG, FileSystem, Stora
 use roadstead_core::state::document::kms::is_aws_managed;
 use roadstead_core::state::settings::efs::{Assumption, check_export};
 use roadstead_core::{ClusterState, Rejection};
+use roadstead_wire::ErrorKind;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -15,7 +16,7 @@ use super::{
 use crate::api::Api;
 use crate::convert::seconds;
 use crate::convert::tag::{Tag, pairs, told};
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, limit_exceeded};
 use crate::store::document;
 use crate::{clock, id};
 
@@ -106,7 +107,7 @@ pub(super) async fn create(api: &Api, request: CreateFileSystemRequest) -> Resul
 
 fn check_new(state: &ClusterState, new: &FileSystem) -> Result<(), ApiError> {
     if state.documents_of(DocumentKind::FileSystem).count() >= MAX_FILE_SYSTEMS {
-        return Err(fault(
+        return Err(limit_exceeded(
             "FileSystemLimitExceeded",
             format!("There can be at most {MAX_FILE_SYSTEMS} file systems."),
         ));
@@ -117,6 +118,7 @@ fn check_new(state: &ClusterState, new: &FileSystem) -> Result<(), ApiError> {
         .find(|other| other.creation_token == new.creation_token)
     {
         Some(other) => Err(conflict(
+            ErrorKind::AlreadyExists,
             "FileSystemAlreadyExists",
             format!("File system {} already has this creation token.", other.id),
         )),
@@ -238,6 +240,7 @@ pub(super) async fn delete(api: &Api, request: FileSystemRequest) -> Result<Valu
     document::change(api, &id, |_, stored: Option<FileSystem>| {
         if stored.is_some_and(|system| !system.mount_targets.is_empty()) {
             return Err(conflict(
+                ErrorKind::InUse,
                 "FileSystemInUse",
                 format!("File system {id} has mount targets. Delete them first."),
             ));

@@ -7,13 +7,14 @@ use roadstead_core::arn::short_name;
 use roadstead_core::state::document::file_system::MountTarget;
 use roadstead_core::state::document::security_group;
 use roadstead_core::state::document::vpc::{Subnet, derived_id};
+use roadstead_wire::ErrorKind;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{Kind, change, conflict, find, invalid, page, without_nulls};
 use crate::api::Api;
 use crate::api::aws::ec2::resource;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, limit_exceeded, not_found};
 use crate::id;
 
 const MAX_SECURITY_GROUPS: usize = 5;
@@ -39,7 +40,7 @@ pub(super) async fn create(
     )?;
     let state = api.read().await?;
     let subnet = resource::find::<Subnet>(&state, &request.subnet_id)
-        .map_err(|error| fault("SubnetNotFound", error.into_message()))?;
+        .map_err(|error| not_found("SubnetNotFound", error.into_message()))?;
     let address: Option<Ipv4Addr> = match &request.ip_address {
         Some(text) => text.parse().ok(),
         // The first address that AWS does not reserve.
@@ -68,7 +69,11 @@ pub(super) async fn create(
                 .any(|other| other.vpc != target.vpc || other.zone == target.zone)
             {
                 let message = "Mount targets must be in one VPC and in different zones.";
-                return Err(conflict("MountTargetConflict", message.to_owned()));
+                return Err(conflict(
+                    ErrorKind::AlreadyExists,
+                    "MountTargetConflict",
+                    message.to_owned(),
+                ));
             }
             targets.insert(id.clone(), target.clone());
             Ok(())
@@ -84,14 +89,14 @@ fn groups(state: &ClusterState, vpc: &str, ids: &[String]) -> Result<Vec<String>
         return Ok(vec![derived_id("sg", vpc)]);
     }
     if ids.len() > MAX_SECURITY_GROUPS {
-        return Err(fault(
+        return Err(limit_exceeded(
             "SecurityGroupLimitExceeded",
             format!("A mount target can have {MAX_SECURITY_GROUPS} security groups."),
         ));
     }
     for id in ids {
         if security_group::find(state, id)?.is_none_or(|group| group.vpc_id(state) != vpc) {
-            return Err(fault(
+            return Err(not_found(
                 "SecurityGroupNotFound",
                 format!("Security group '{id:.128}' does not exist in {vpc}."),
             ));

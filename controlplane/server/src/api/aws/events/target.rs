@@ -5,7 +5,7 @@ use roadstead_core::state::document::event_rule::Target;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{change, check_bus, check_name, find, not_found, page, timed_task};
+use super::{change, check_bus, check_name, find, page, timed_task, unknown_rule};
 use crate::api::Api;
 use crate::convert::within;
 use crate::error::ApiError;
@@ -31,7 +31,7 @@ pub(super) async fn put(api: &Api, request: PutTargetsRequest) -> Result<Value, 
         .iter()
         .try_for_each(|target| check(api, &request.rule, target))?;
     change(api, &request.rule, &request.event_bus_name, &|_, known| {
-        let mut rule = known.ok_or_else(|| not_found(&request.rule))?;
+        let mut rule = known.ok_or_else(|| unknown_rule(&request.rule))?;
         for target in &request.targets {
             rule.targets.retain(|other| other.id != target.id);
             rule.targets.push(target.clone());
@@ -81,7 +81,7 @@ pub(super) struct RemoveTargetsRequest {
 
 pub(super) async fn remove(api: &Api, request: RemoveTargetsRequest) -> Result<Value, ApiError> {
     change(api, &request.rule, &request.event_bus_name, &|_, known| {
-        let mut rule = known.ok_or_else(|| not_found(&request.rule))?;
+        let mut rule = known.ok_or_else(|| unknown_rule(&request.rule))?;
         rule.targets
             .retain(|target| !request.ids.contains(&target.id));
         Ok(Some(rule))

@@ -5,6 +5,7 @@ use roadstead_core::state::document::project::express;
 use roadstead_core::state::service::Service;
 use roadstead_project::Policy;
 use roadstead_proto::console::{ProjectSpec, ReleaseRequest};
+use roadstead_wire::ErrorKind;
 use serde_json::Value;
 
 use super::describe;
@@ -12,7 +13,7 @@ use crate::access::infrastructure;
 use crate::api::Api;
 use crate::api::roadstead::project::release::submit;
 use crate::api::roadstead::project::removal;
-use crate::error::{ApiError, DENIED};
+use crate::error::ApiError;
 
 pub(super) struct Manager {
     api: Api,
@@ -77,7 +78,7 @@ impl Manager {
 
     fn explain(&self, mut error: ApiError) -> ApiError {
         if let (ApiError::Fault(fault), Some(obstacle)) = (&mut error, &self.obstacle)
-            && fault.code == DENIED
+            && fault.kind == ErrorKind::Denied
         {
             fault.message = format!(
                 "{}. The infrastructure role was not used, because {obstacle}.",

@@ -12,7 +12,7 @@ use crate::clock;
 use crate::convert::date;
 use crate::convert::dns::require;
 use crate::convert::tag::{self, Tag};
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, already_exists, limit_exceeded, not_found};
 use crate::store::document;
 
 operations! {
@@ -56,7 +56,7 @@ async fn create(api: &Api, request: ProfileRequest) -> Result<Value, ApiError> {
         "Path must begin and end with a slash.",
     )?;
     let state = document::change(api, &profile.name, |_, stored| match stored {
-        Some(_) => Err(fault(
+        Some(_) => Err(already_exists(
             "EntityAlreadyExists",
             format!("Instance profile {} already exists.", profile.name),
         )),
@@ -92,7 +92,7 @@ async fn add_role(api: &Api, request: ProfileRequest) -> Result<Value, ApiError>
         api,
         &request,
         &|profile| match profile.role.replace(role.clone()) {
-            Some(other) if other != role => Err(fault(
+            Some(other) if other != role => Err(limit_exceeded(
                 "LimitExceeded",
                 format!("The instance profile already has the role {other}."),
             )),
@@ -108,7 +108,7 @@ async fn remove_role(api: &Api, request: ProfileRequest) -> Result<Value, ApiErr
             .role
             .take_if(|role| role.as_str() == request.role_name);
         removed.map(drop).ok_or_else(|| {
-            fault(
+            not_found(
                 "NoSuchEntity",
                 "The instance profile does not have this role.",
             )
@@ -157,7 +157,7 @@ async fn change(
 
 pub(super) fn find(state: &ClusterState, name: &str) -> Result<InstanceProfile, ApiError> {
     document::find(state, name)?.ok_or_else(|| {
-        fault(
+        not_found(
             "NoSuchEntity",
             format!("Instance profile {name} cannot be found."),
         )

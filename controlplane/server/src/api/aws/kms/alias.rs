@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{find, invalid, page};
 use crate::api::Api;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, already_exists, not_found};
 use crate::store::document;
 
 /// Projects look these up. Each stands for the control plane's key.
@@ -32,7 +32,7 @@ pub(super) async fn create(api: &Api, request: AliasRequest) -> Result<Value, Ap
         ));
     }
     document::change(api, name, |state, stored| match stored {
-        Some(_) => Err(fault(
+        Some(_) => Err(already_exists(
             "AlreadyExistsException",
             format!("{name} already exists."),
         )),
@@ -46,7 +46,7 @@ pub(super) async fn create(api: &Api, request: AliasRequest) -> Result<Value, Ap
 }
 
 fn existing(stored: Option<KmsAlias>, name: &str) -> Result<KmsAlias, ApiError> {
-    stored.ok_or_else(|| fault("NotFoundException", format!("Alias {name} does not exist.")))
+    stored.ok_or_else(|| not_found("NotFoundException", format!("Alias {name} does not exist.")))
 }
 
 pub(super) async fn update(api: &Api, request: AliasRequest) -> Result<Value, ApiError> {

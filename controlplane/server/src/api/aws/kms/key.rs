@@ -13,7 +13,7 @@ use crate::api::Api;
 use crate::api::aws::iam::policy_document;
 use crate::api::aws::without_nulls;
 use crate::convert::{seconds, tag};
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, fault, not_found};
 use crate::store::document;
 use crate::{clock, id};
 
@@ -168,7 +168,8 @@ async fn update(
 ) -> Result<Value, ApiError> {
     change(api, reference, &|key| {
         if matches!(key.state, KeyState::PendingDeletion(_)) {
-            return Err(fault(
+            // A deletion that finds the key in this state has nothing left to do.
+            return Err(not_found(
                 "KMSInvalidStateException",
                 format!("Key {} is pending deletion.", key.id),
             ));

@@ -11,7 +11,7 @@ use super::{Nothing, group};
 use crate::api::Api;
 use crate::clock;
 use crate::container_logs::stream::declared;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, already_exists};
 use crate::store::document;
 
 const MAX_EVENTS: usize = 10_000;
@@ -38,7 +38,7 @@ pub(super) async fn create(api: &Api, request: LogStreamRequest) -> Result<Nothi
         api,
         &LogStream::key(&group, name),
         |_, stored| match stored {
-            Some(_) => Err(fault(
+            Some(_) => Err(already_exists(
                 "ResourceAlreadyExistsException",
                 "The specified log stream already exists",
             )),

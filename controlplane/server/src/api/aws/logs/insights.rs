@@ -10,7 +10,7 @@ use super::{group, limit};
 use crate::api::Api;
 use crate::container_logs::QueryOutcome;
 use crate::convert::within;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, fault, not_found};
 
 const MAX_GROUPS: usize = 50;
 
@@ -117,7 +117,7 @@ pub(super) async fn results(
         .logs
         .query(request.query_id, false)
         .await
-        .ok_or_else(not_found)?;
+        .ok_or_else(unknown_query)?;
     let (status, table) = match report.outcome {
         None => ("Running", Default::default()),
         Some(QueryOutcome::Cancelled) => ("Cancelled", Default::default()),
@@ -148,7 +148,7 @@ pub(super) async fn stop(api: &Api, request: QueryRequest) -> Result<Value, ApiE
         .logs
         .query(request.query_id, true)
         .await
-        .ok_or_else(not_found)?
+        .ok_or_else(unknown_query)?
         .outcome
     {
         None => Ok(json!({"success": true})),
@@ -156,8 +156,8 @@ pub(super) async fn stop(api: &Api, request: QueryRequest) -> Result<Value, ApiE
     }
 }
 
-fn not_found() -> ApiError {
-    fault(
+fn unknown_query() -> ApiError {
+    not_found(
         "ResourceNotFoundException",
         "The query does not exist. Results are kept for up to 15 minutes, until their server restarts.",
     )

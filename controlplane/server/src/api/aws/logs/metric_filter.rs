@@ -15,7 +15,7 @@ use crate::api::Api;
 use crate::api::aws::without_nulls;
 use crate::clock;
 use crate::convert::within;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, not_found};
 use crate::store::document;
 
 /// CloudWatch's limits.
@@ -134,7 +134,7 @@ pub(super) async fn delete(
     request: DeleteMetricFilterRequest,
 ) -> Result<Nothing, ApiError> {
     let missing = || {
-        fault(
+        not_found(
             "ResourceNotFoundException",
             "The specified metric filter does not exist.",
         )

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::api::Api;
 use crate::convert::given;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, not_found};
 use crate::id;
 use crate::store::document;
 
@@ -23,7 +23,7 @@ pub(super) async fn put(api: &Api, mut query: QueryDefinition) -> Result<Value, 
         query.query_definition_id.replace_range(19..20, "8");
     }
     document::change(api, &query.query_definition_id, |_, known| match known {
-        None if !is_new => Err(fault(
+        None if !is_new => Err(not_found(
             "ResourceNotFoundException",
             "The query definition does not exist.",
         )),

@@ -12,7 +12,7 @@ use super::{DEFAULT_PAGE, group, limit};
 use crate::api::aws::without_nulls;
 use crate::api::{Api, page};
 use crate::container_logs::stream::{named, visible_since};
-use crate::error::{ApiError, fault};
+use crate::error::ApiError;
 
 /// Returns the streams whose names have a prefix, each with the extent of its stored events.
 pub(super) async fn all(
@@ -54,7 +54,7 @@ pub(super) async fn all(
 }
 
 pub(super) fn not_found() -> ApiError {
-    fault(
+    crate::error::not_found(
         "ResourceNotFoundException",
         "The specified log stream does not exist.",
     )

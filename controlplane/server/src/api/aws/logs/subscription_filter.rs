@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::api::Api;
 use crate::api::aws::{Nothing, without_nulls};
 use crate::convert::given;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, not_found};
 use crate::store::document;
 
 fn key(group: &str, name: &str) -> String {
@@ -29,7 +29,7 @@ pub(super) async fn put(api: &Api, filter: SubscriptionFilter) -> Result<Nothing
             .require_accepted(&SUBSCRIPTION_FILTERS, "A subscription filter");
         accepted.map_err(Rejection::invalid)?;
         if !state.has_named_log_group(group) {
-            return Err(fault(
+            return Err(not_found(
                 "ResourceNotFoundException",
                 "The specified log group does not exist.",
             ));

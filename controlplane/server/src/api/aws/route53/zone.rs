@@ -12,7 +12,7 @@ use crate::api::Api;
 use crate::api::aws::ec2::resource;
 use crate::convert::dns::{host_name, require};
 use crate::convert::tag::{self, Tag};
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, already_exists, fault, limit_exceeded, not_found};
 use crate::store::document;
 
 #[derive(Debug, Default, Deserialize)]
@@ -99,7 +99,7 @@ pub(super) async fn create(api: &Api, request: CreateHostedZoneRequest) -> Resul
     let key = zone.key();
     let state = document::change(api, &key, |state, stored: Option<Zone>| {
         if let Some(other) = stored.or_else(|| find(state, &zone.id()).ok()) {
-            return Err(fault(
+            return Err(already_exists(
                 "HostedZoneAlreadyExists",
                 format!(
                     "The zone {} already exists with the ID {}.",
@@ -109,7 +109,7 @@ pub(super) async fn create(api: &Api, request: CreateHostedZoneRequest) -> Resul
             ));
         }
         if document::readable::<Zone>(state).len() >= MAX_ZONES {
-            return Err(fault(
+            return Err(limit_exceeded(
                 "TooManyHostedZones",
                 format!("There can be at most {MAX_ZONES} zones."),
             ));
@@ -274,7 +274,7 @@ pub(super) async fn disassociate(api: &Api, request: UpdateZoneRequest) -> Resul
             .vpcs
             .remove(&request.vpc.vpc_id)
         {
-            None => Err(fault(
+            None => Err(not_found(
                 "VPCAssociationNotFound",
                 "The VPC is not associated with the zone.",
             )),

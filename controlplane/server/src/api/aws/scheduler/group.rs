@@ -10,7 +10,7 @@ use crate::api::Api;
 use crate::clock;
 use crate::convert::seconds;
 use crate::convert::tag::{Tag, pairs};
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, already_exists, not_found};
 use crate::store::document;
 
 tags::tagged_by_name!(ScheduleGroup, find);
@@ -25,7 +25,7 @@ pub(super) fn find(state: &ClusterState, reference: &str) -> Result<ScheduleGrou
         ..ScheduleGroup::default()
     });
     document::find(state, name)?.or(default).ok_or_else(|| {
-        fault(
+        not_found(
             "ResourceNotFoundException",
             format!("Schedule group {name:.64} does not exist."),
         )
@@ -60,7 +60,7 @@ pub(super) async fn create(api: &Api, request: GroupRequest) -> Result<Value, Ap
     };
     let state = document::change(api, &group.name, |state, _| {
         match find(state, &group.name) {
-            Ok(_) => Err(fault(
+            Ok(_) => Err(already_exists(
                 "ConflictException",
                 format!("Schedule group {} already exists.", group.name),
             )),

@@ -27,7 +27,7 @@ use crate::api::aws::kms;
 use crate::api::page::{PaginationParams, page};
 use crate::api::roadstead::project::sealed::RESERVED_NAME;
 use crate::convert::{given, seconds, secret as convert};
-use crate::error::ApiError;
+use crate::error::{ApiError, in_use, not_found};
 use crate::{clock, id, sealing};
 
 /// The default recovery window of a deleted secret, in days.
@@ -270,7 +270,9 @@ pub(super) async fn delete(
                 .filter(|days| (7..=30).contains(days));
             let days = days
                 .ok_or_else(|| Rejection::invalid("RecoveryWindowInDays must be 7 to 30 days."))?;
-            secret.check_not_pending_deletion()?;
+            secret
+                .check_not_pending_deletion()
+                .map_err(|error| not_found(error.exception.name(), error.message))?;
             let at = clock::now().after(Duration::from_secs(days * 24 * 60 * 60));
             let delete_at = Some(at);
             let name = name.clone();
@@ -285,14 +287,14 @@ pub(super) async fn delete(
     })
 }
 
-fn check_unused(state: &ClusterState, name: &SecretName) -> Result<(), Rejection> {
+fn check_unused(state: &ClusterState, name: &SecretName) -> Result<(), ApiError> {
     let Some(user) = state.user_of_secret(name) else {
         return Ok(());
     };
     let message = format!(
         "{user} needs secret {name}. First remove the reference to the secret. For a project's variable, run `ctl env unset`."
     );
-    Err(Rejection::new(Exception::InvalidRequestException, message))
+    Err(in_use("InvalidRequestException", message))
 }
 
 pub(super) async fn restore(

@@ -11,7 +11,7 @@ use super::attributes::set_on_subscription;
 use super::{ListRequest, TopicRequest, change, find};
 use crate::api::Api;
 use crate::convert::within;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, not_found};
 use crate::notify::{channel, sns};
 use crate::store::document;
 use crate::{id, webhook};
@@ -121,7 +121,7 @@ fn position(topic: &Topic, arn: &str) -> Result<usize, ApiError> {
         .subscriptions
         .iter()
         .position(|subscription| arn.ends_with(&subscription.id))
-        .ok_or_else(|| fault("NotFound", "Subscription does not exist"))
+        .ok_or_else(|| not_found("NotFound", "Subscription does not exist"))
 }
 
 /// Describes a subscription. Only callers allowed to subscribe to the topic see the full URL.

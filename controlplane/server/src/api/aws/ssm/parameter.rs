@@ -17,7 +17,6 @@ use roadstead_proto::ssm::{
     DescribeParametersResponse, GetParameterRequest, GetParameterResponse, GetParametersRequest,
     GetParametersResponse, PutParameterRequest, PutParameterResponse,
 };
-use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -26,7 +25,7 @@ use crate::api::aws::secretsmanager::secret::check_value;
 use crate::api::aws::{kms, without_nulls};
 use crate::api::page::{PaginationParams, page};
 use crate::convert::{parameter as convert, within};
-use crate::error::ApiError;
+use crate::error::{ApiError, not_found};
 use crate::{clock, sealing};
 
 const MAX_NAMES: usize = 10;
@@ -135,7 +134,7 @@ pub(super) async fn get(
             "Systems Manager could not find version {version} of {written}. It has {}.",
             known.version_range()
         );
-        return Err(Fault::new("ParameterVersionNotFound", text).into());
+        return Err(not_found("ParameterVersionNotFound", text));
     }
     let decrypt = request.with_decryption.unwrap_or(false);
     let parameter = open_version(api, &state, &name, version, decrypt).await?;

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::{invalid, resource, web_acl};
 use crate::api::Api;
 use crate::convert::name;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, not_found};
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -36,7 +36,7 @@ fn find_balancer<'s>(state: &'s ClusterState, arn: &str) -> Result<&'s LoadBalan
         .map_err(|_| invalid("ResourceArn must be the ARN of an application load balancer."))?;
     let balancer = state.load_balancers.get(&name).map(AsRef::as_ref);
     balancer.ok_or_else(|| {
-        fault(
+        not_found(
             "WAFNonexistentItemException",
             format!("Load balancer {name} does not exist."),
         )

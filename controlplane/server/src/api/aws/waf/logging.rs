@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{invalid, resource};
 use crate::api::Api;
 use crate::api::aws::without_nulls;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, not_found};
 use crate::store::document;
 
 #[derive(Debug, Default, Deserialize)]
@@ -37,7 +37,7 @@ pub(super) async fn get(api: &Api, request: Reference) -> Result<Value, ApiError
     let acl = resource::find::<Rules>(&*api.read().await?, &request.resource_arn)?;
     let logging = acl.content.logging.ok_or_else(|| {
         let message = format!("Web ACL {} has no logging configuration.", acl.name);
-        fault("WAFNonexistentItemException", message)
+        not_found("WAFNonexistentItemException", message)
     })?;
     Ok(describe(&logging))
 }

@@ -11,7 +11,7 @@ use super::invalid;
 use crate::api::Api;
 use crate::api::aws::without_nulls;
 use crate::convert::tag;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, already_exists, fault, not_found};
 use crate::id;
 use crate::store::document;
 
@@ -53,7 +53,7 @@ impl Reference {
         let found = document::find::<WafResource<T>>(state, &self.id)?;
         found
             .filter(|resource| resource.name == self.name)
-            .ok_or_else(|| not_found::<T>(&self.name))
+            .ok_or_else(|| unknown::<T>(&self.name))
     }
 
     /// Replaces or deletes the resource, if the caller has seen its current version.
@@ -98,15 +98,15 @@ pub(super) fn check_scope(scope: &str) -> Result<(), ApiError> {
         .ok_or_else(|| invalid("Scope must be REGIONAL. Create resources for CloudFront in AWS."))
 }
 
-fn not_found<T: Content>(name: &str) -> ApiError {
-    fault(
+fn unknown<T: Content>(name: &str) -> ApiError {
+    not_found(
         "WAFNonexistentItemException",
         format!("{} {name} does not exist.", T::NOUN),
     )
 }
 
 pub(super) fn in_use(message: String) -> ApiError {
-    fault("WAFAssociatedItemException", message)
+    crate::error::in_use("WAFAssociatedItemException", message)
 }
 
 /// `reference` is an ID or an ARN.
@@ -117,7 +117,7 @@ pub(super) fn find<T: Content>(
 where
     WafResource<T>: Document,
 {
-    document::find(state, short_name(reference))?.ok_or_else(|| not_found::<T>(reference))
+    document::find(state, short_name(reference))?.ok_or_else(|| unknown::<T>(reference))
 }
 
 pub(super) fn arn<T: Content>(state: &ClusterState, resource: &WafResource<T>) -> String {
@@ -169,7 +169,7 @@ where
             .iter()
             .any(|other| other.name == *name)
         {
-            return Err(fault(
+            return Err(already_exists(
                 "WAFDuplicateItemException",
                 format!("{} {name} already exists.", T::NOUN),
             ));

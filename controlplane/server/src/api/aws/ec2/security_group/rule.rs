@@ -12,13 +12,13 @@ use crate::api::Api;
 use crate::api::aws::ec2::filter::{Filter, fits, of_tags};
 use crate::api::aws::ec2::not_found;
 use crate::api::aws::ec2::tag::{Done, Edit};
-use crate::error::ApiError;
+use crate::error::{ApiError, already_exists, limit_exceeded};
 
 const MAX_RULES: usize = 200;
 
 fn missing() -> ApiError {
     let text = "The specified rule does not exist in this security group.";
-    Fault::new("InvalidPermission.NotFound", text).into()
+    crate::error::not_found("InvalidPermission.NotFound", text)
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -141,13 +141,13 @@ async fn authorize(
         for rule in &rules {
             if group.rules.iter().any(|known| known.allows_the_same(rule)) {
                 let text = format!("the specified rule \"{rule}\" already exists");
-                return Err(Fault::new("InvalidPermission.Duplicate", text).into());
+                return Err(already_exists("InvalidPermission.Duplicate", text));
             }
             group.rules.push(rule.clone());
         }
         if group.rules.len() > MAX_RULES {
             let text = format!("A security group may have {MAX_RULES} rules");
-            return Err(Fault::new("RulesPerSecurityGroupLimitExceeded", text).into());
+            return Err(limit_exceeded("RulesPerSecurityGroupLimitExceeded", text));
         }
         Ok(())
     });

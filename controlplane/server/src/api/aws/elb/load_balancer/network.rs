@@ -13,14 +13,14 @@ use super::{change, zones};
 use crate::api::Api;
 use crate::api::aws::ec2;
 use crate::convert::name;
-use crate::error::ApiError;
+use crate::error::{ApiError, not_found};
 
 /// Rejects unknown subnets and security groups.
 pub(super) fn check(state: &ClusterState, settings: &LoadBalancerSettings) -> Result<(), ApiError> {
     let unknown = |id: &&String| ec2::resource::find::<Subnet>(state, id).is_err();
     if let Some(subnet) = settings.subnets.iter().find(unknown) {
         let text = format!("The subnet ID '{subnet}' does not exist");
-        return Err(Fault::new("SubnetNotFound", text).into());
+        return Err(not_found("SubnetNotFound", text));
     }
     for group in &settings.security_groups {
         if security_group::find(state, group)?.is_none() {
