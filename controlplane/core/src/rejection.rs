@@ -157,6 +157,8 @@ impl Cause {
 pub enum Detail {
     NotFound,
     InUse,
+    InvalidTag,
+    TooManyTags,
     /// A detail that a newer server has added.
     #[serde(other)]
     Other,

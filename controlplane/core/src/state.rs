@@ -38,6 +38,7 @@ pub mod secret;
 pub mod service;
 pub mod settings;
 pub mod table;
+pub mod tag;
 pub mod tagged;
 pub mod target_group;
 pub mod task;

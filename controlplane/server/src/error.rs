@@ -19,6 +19,10 @@ const KIND_METADATA: &str = "roadstead-error-kind";
 /// The code of a call that lacks a permission.
 pub(crate) const DENIED: &str = "AccessDeniedException";
 
+/// The codes of errors about tags. The AWS front end replaces them with each service's own.
+pub(crate) const INVALID_TAG: &str = "InvalidTagException";
+pub(crate) const TOO_MANY_TAGS: &str = "TooManyTagsException";
+
 /// The error of an operation. Each protocol encodes it differently.
 #[derive(Debug)]
 pub(crate) enum ApiError {
@@ -168,7 +172,12 @@ impl From<ApiError> for Fault {
         let kind = refusal.kind();
         match refusal {
             ApiError::Rejected(rejection) if kind != ErrorKind::Transient => {
-                Self::new(rejection.exception.name(), rejection.message).with_kind(kind)
+                let code = match rejection.detail {
+                    Some(Detail::InvalidTag) => INVALID_TAG,
+                    Some(Detail::TooManyTags) => TOO_MANY_TAGS,
+                    _ => rejection.exception.name(),
+                };
+                Self::new(code, rejection.message).with_kind(kind)
             }
             ApiError::Sealing(error) if error.is_final() => {
                 Self::new("InvalidStateException", error.to_string())
@@ -235,6 +244,7 @@ fn rejection_kind(rejection: &Rejection) -> ErrorKind {
         ) => ErrorKind::NotFound,
         (_, Some(Cause::ServiceExists)) => ErrorKind::AlreadyExists,
         (Some(Detail::InUse), _) | (_, Some(Cause::ServiceHasTasks)) => ErrorKind::InUse,
+        (Some(Detail::TooManyTags), _) => ErrorKind::LimitExceeded,
         _ => classify(rejection.exception).0,
     }
 }

@@ -13,9 +13,7 @@ use roadstead_core::state::document::host_group::HostGroup;
 use roadstead_core::state::document::project::sealed_hash;
 use roadstead_core::state::placement::{Constraint, Strategy};
 use roadstead_core::state::priority::LowPriority;
-use roadstead_core::state::service::{
-    CapacityProvider, LaunchType, PropagateTags, check_capacity, check_tags,
-};
+use roadstead_core::state::service::{CapacityProvider, LaunchType, PropagateTags, check_capacity};
 use roadstead_core::state::task::{ClientToken, ContainerOverride, NewTask, TaskSettings};
 use roadstead_core::state::task_definition::TaskDefinition;
 use roadstead_core::{ClusterState, Exception, Rejection};
@@ -23,6 +21,7 @@ use roadstead_proto::ecs::{Failure, RunTaskRequest, RunTaskResponse, VolumeConfi
 use sha2::{Digest as _, Sha256};
 
 use crate::convert::service::settings;
+use crate::convert::tag::Tags;
 use crate::convert::{name, placement, task as convert};
 use crate::{clock, id};
 
@@ -282,8 +281,7 @@ fn read_settings(request: &RunTaskRequest) -> Result<(bool, TaskSettings), Rejec
         Some(PropagateTags::TaskDefinition) => true,
         Some(PropagateTags::None) | None => false,
     };
-    let mut tags = settings::tags(&request.tags);
-    check_tags(&tags)?;
+    let mut tags = Tags::new(&request.tags).checked()?;
     if request.enable_ecs_managed_tags == Some(true) {
         let cluster = name::cluster(request.cluster.as_deref()).to_string();
         tags.push(("aws:ecs:clusterName".to_owned(), cluster));

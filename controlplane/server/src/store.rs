@@ -202,7 +202,7 @@ impl Store {
     }
 
     /// The loop of [`Self::change`], which is compiled once for all callers.
-    fn retry<'a>(
+    pub(crate) fn retry<'a>(
         &'a self,
         decide: &'a (dyn Fn(&ClusterState) -> Result<Command, ApiError> + Sync),
     ) -> BoxFuture<'a, Result<Arc<ClusterState>, ApiError>> {

@@ -8,8 +8,8 @@ use crate::state::cluster::Cluster;
 use crate::state::container_instance::InstanceStatus;
 use crate::state::document::{DocumentId, DocumentKind};
 use crate::state::service::{CapacityProvider, ServiceStatus, check_capacity};
+use crate::state::tag;
 use crate::state::task::DesiredStatus;
-use crate::state::task_definition::tag;
 use crate::state::task_definition::validate::is_name;
 use crate::{Event, Exception, Rejection};
 

@@ -5,7 +5,7 @@ use crate::state::document::{DocumentId, DocumentKind};
 use crate::state::keys::RevisionKey;
 use crate::state::limits::MAX_LOG_GROUPS;
 use crate::state::log_group::{LogGroup, LogGroupChange, unknown};
-use crate::state::task_definition::tag;
+use crate::state::tag;
 use crate::{Event, Exception, Rejection, Timestamp};
 
 /// The retention periods that CloudWatch accepts, in days.

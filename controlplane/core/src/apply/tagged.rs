@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use crate::state::ClusterState;
 use crate::state::document::project::express;
-use crate::state::tagged::{TaggedResource, Tags};
-use crate::state::task_definition::tag;
+use crate::state::tag::{self, TagChange, TagPairs};
+use crate::state::tagged::TaggedResource;
 use crate::{Event, Rejection};
 
 impl ClusterState {
-    fn tags_to_change(&mut self, resource: &TaggedResource) -> Option<&mut Tags> {
+    fn tags_to_change(&mut self, resource: &TaggedResource) -> Option<&mut TagPairs> {
         Some(match resource {
             TaggedResource::Cluster(name) => &mut Arc::make_mut(self.clusters.get_mut(name)?).tags,
             TaggedResource::Service(id) => {
@@ -53,15 +53,14 @@ impl ClusterState {
     pub(super) fn tag(
         &mut self,
         resource: TaggedResource,
-        added: Tags,
+        added: TagPairs,
         removed: &[String],
     ) -> Result<Vec<Event>, Rejection> {
         let before = self.tags(&resource)?;
-        let stays = |(key, _): &&(String, String)| {
-            !removed.contains(key) && added.iter().all(|(other, _)| other != key)
-        };
-        let mut tags: Vec<_> = before.iter().filter(stays).cloned().collect();
-        tags.extend(added);
+        let mut tags = before.to_vec();
+        let removed = removed.to_vec();
+        TagChange { added, removed }.apply(&mut tags)?;
+        // Every version must decide a logged command alike, and this check has always covered the older tags too.
         tag::check(&tags)?;
         if let TaggedResource::Service(id) = &resource
             && tags.contains(&express::marker(id)) != before.contains(&express::marker(id))

@@ -45,6 +45,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::advice::RUN_DOCTOR;
+use crate::state::tag::TagPairs;
 use crate::{ClusterState, Command, Rejection};
 pub use due::DueTimes;
 pub use kind::{DocumentId, DocumentKind};
@@ -56,9 +57,6 @@ pub struct Tag {
     pub key: String,
     pub value: String,
 }
-
-/// Keys and values.
-pub type Tags = Vec<(String, String)>;
 
 /// A type that is stored as a document.
 pub trait Document: Serialize + DeserializeOwned {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
-use super::task_definition::tag;
+use super::tag::{self, TagChange};
 use crate::id::RoleName;
 use crate::{Exception, Rejection, Timestamp};
 
@@ -140,12 +140,8 @@ impl Role {
                     return Err(missing(&arn));
                 }
             }
-            RoleChange::Tag(tags) => {
-                self.tags
-                    .retain(|(key, _)| tags.iter().all(|(other, _)| key != other));
-                self.tags.extend(tags);
-            }
-            RoleChange::Untag(keys) => self.tags.retain(|(key, _)| !keys.contains(key)),
+            RoleChange::Tag(tags) => TagChange::add(tags).apply(&mut self.tags)?,
+            RoleChange::Untag(keys) => TagChange::remove(keys).apply(&mut self.tags)?,
         }
         Ok(())
     }

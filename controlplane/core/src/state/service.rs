@@ -58,7 +58,7 @@ pub use rollout::{
 };
 pub use settings::{
     CapacityProvider, LaunchType, LaunchVolume, NetworkConfiguration, PropagateTags,
-    ServiceSettings, SettingsUpdate, check_capacity, check_tags,
+    ServiceSettings, SettingsUpdate, check_capacity,
 };
 pub use unset::OptionalSetting;
 

@@ -29,8 +29,6 @@ pub enum TaggedResource {
     ContainerInstance(ClusterName, ContainerInstanceId),
 }
 
-pub(crate) type Tags = Vec<(String, String)>;
-
 impl ClusterState {
     /// Returns a resource's tags.
     ///

@@ -13,7 +13,6 @@ mod order;
 mod requirement;
 mod runtime_platform;
 mod security_option;
-pub(crate) mod tag;
 pub(crate) mod validate;
 mod volume;
 

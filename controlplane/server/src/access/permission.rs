@@ -13,15 +13,15 @@ use roadstead_core::state::author::Author;
 use roadstead_core::state::document::user;
 use roadstead_core::state::principal::{Principal, Session};
 use roadstead_core::{ClusterState, delegation};
-use roadstead_wire::Fault;
 use roadstead_wire::protocol::{Protocol, Service};
+use roadstead_wire::{ErrorKind, Fault};
 
 use crate::access::grant::{self, MinimumRole};
 use crate::access::infrastructure::{self, Performer};
 use crate::access::policies::{self, Rights};
 use crate::access::resource_policy::{self, Verdict};
 use crate::clock;
-use crate::error::{ApiError, DENIED, fault};
+use crate::error::{ApiError, denied};
 
 const CLUSTER_KEY: &str = "ecs:cluster";
 const REGION_KEY: &str = "aws:RequestedRegion";
@@ -176,20 +176,21 @@ pub(crate) struct Denial {
 
 impl From<Denial> for ApiError {
     fn from(denial: Denial) -> Self {
-        fault(DENIED, denial.message)
+        denied(denial.message)
     }
 }
 
 impl Denial {
     pub(crate) fn into_fault(self, protocol: Protocol) -> Fault {
         let forbidden = |code, text| Fault::new(code, text).with_status(StatusCode::FORBIDDEN);
-        match protocol {
+        let fault = match protocol {
             Protocol::Json | Protocol::Cbor => Fault::new("AccessDeniedException", self.message),
             Protocol::Query | Protocol::RestXml | Protocol::S3 => {
                 forbidden("AccessDenied", self.message)
             }
             Protocol::Ec2 => forbidden("UnauthorizedOperation", self.message),
-        }
+        };
+        fault.with_kind(ErrorKind::Denied)
     }
 }
 

@@ -7,6 +7,7 @@ use roadstead_core::state::container_instance::{ContainerInstance, InstanceStatu
 use roadstead_core::state::task::LastStatus;
 use roadstead_proto::ecs;
 
+use super::tag::Tags;
 use super::{count, seconds};
 
 pub(crate) fn status(status: InstanceStatus) -> &'static str {
@@ -79,7 +80,7 @@ pub(crate) fn to_proto(
             .collect(),
         registered_at: Some(seconds(instance.registered_at)),
         attachments: Vec::new(),
-        tags: super::service::settings::tags_to_proto(&instance.tags),
+        tags: Tags::print(&instance.tags),
         status_reason: instance.drained_by.first().map(|daemon| format!("The critical daemon {daemon} has failed here; the instance is ACTIVE again when that is healthy.")),
         capacity_provider_name: instance.attribute(capacity::ATTRIBUTE).map(str::to_owned),
     }

@@ -8,6 +8,7 @@ use roadstead_core::state::load_balancer::{
 };
 use roadstead_proto::elb;
 
+use super::tag::Tags;
 use super::{action, condition, listener_attribute, protocol, seconds, transform};
 
 pub(crate) fn load_balancer_to_proto(arns: &Arns, balancer: &LoadBalancer) -> elb::LoadBalancer {
@@ -110,13 +111,8 @@ pub(crate) fn rule_from_request(
         conditions: conditions(&request.conditions)?,
         action,
         transforms: transform::from_proto(&request.transforms)?,
-        tags: request.tags.iter().map(pair).collect(),
+        tags: Tags::new(&request.tags).into_pairs(),
     })
-}
-
-fn pair(tag: &elb::Tag) -> (String, String) {
-    let text = |text: &Option<String>| text.clone().unwrap_or_default();
-    (text(&tag.key), text(&tag.value))
 }
 
 pub(crate) fn priority(given: Option<i32>) -> Result<u32, Rejection> {

@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 
 use roadstead_core::ClusterState;
 use roadstead_core::state::secret::Secret;
-use roadstead_proto::secretsmanager::{
-    DescribeSecretResponse, SecretListEntry, Tag, VersionStages,
-};
+use roadstead_proto::secretsmanager::{DescribeSecretResponse, SecretListEntry, VersionStages};
 
 use super::seconds;
+use super::tag::Tags;
 
 /// Describes a secret, with all its versions.
 pub(crate) fn description(state: &ClusterState, secret: &Secret) -> DescribeSecretResponse {
@@ -21,7 +20,7 @@ pub(crate) fn description(state: &ClusterState, secret: &Secret) -> DescribeSecr
         version_ids_to_stages: versions(secret),
         kms_key_id: secret.kms_key_id.clone(),
         deleted_date: secret.delete_at.map(seconds),
-        tags: tags(secret),
+        tags: Tags::print(&secret.tags),
     }
 }
 
@@ -35,16 +34,8 @@ pub(crate) fn entry(state: &ClusterState, secret: &Secret) -> SecretListEntry {
         last_changed_date: Some(seconds(secret.changed_at)),
         secret_versions_to_stages: versions(secret),
         kms_key_id: secret.kms_key_id.clone(),
-        tags: tags(secret),
+        tags: Tags::print(&secret.tags),
     }
-}
-
-fn tags(secret: &Secret) -> Vec<Tag> {
-    let tags = secret.tags.iter().map(|(key, value)| Tag {
-        key: Some(key.clone()),
-        value: Some(value.clone()),
-    });
-    tags.collect()
 }
 
 fn versions(secret: &Secret) -> BTreeMap<String, VersionStages> {

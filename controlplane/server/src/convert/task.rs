@@ -20,7 +20,8 @@ use roadstead_proto::ecs;
 
 use super::number::unsigned;
 use super::seconds;
-use super::service::settings::{launch_type_name, tags_to_proto};
+use super::service::settings::launch_type_name;
+use super::tag::Tags;
 use super::task_definition::advanced::{file_to_proto, files_from_proto};
 use super::task_definition::amount::{CPU, MEMORY, amount};
 use super::task_definition::{gpu, storage_from_proto, storage_to_proto};
@@ -175,7 +176,7 @@ pub(crate) fn to_proto(state: &ClusterState, task: &Task) -> ecs::Task {
         stopped_at: task.times.stopped.map(seconds),
         stopped_reason: task.stopped_reason.clone(),
         stopping_at: task.stopping_at.map(seconds),
-        tags: tags_to_proto(&task.settings.tags),
+        tags: Tags::print(&task.settings.tags),
         task_arn: Some(arns.task(&task.cluster, &task.id)),
         task_definition_arn: Some(arns.task_definition(&task.task_definition)),
         version: i64::try_from(task.version).ok(),

@@ -17,6 +17,7 @@ use roadstead_core::state::task_definition::{
 };
 use roadstead_proto::ecs;
 
+use super::tag::Tags;
 use super::{count, placement, seconds};
 use amount::{CPU, MEMORY, amount};
 pub(crate) use container::to_proto as container_to_proto;
@@ -78,10 +79,7 @@ pub(crate) fn from_request(
         task_role_arn: given(task_role_arn),
         execution_role_arn: given(execution_role_arn),
         runtime_platform: runtime_platform.map(platform_from_proto).transpose()?,
-        tags: tags
-            .into_iter()
-            .map(|ecs::Tag { key, value }| (key.unwrap_or_default(), value.unwrap_or_default()))
-            .collect(),
+        tags: Tags::new(&tags).into_pairs(),
         volumes: volumes
             .into_iter()
             .map(volume::from_proto)
@@ -227,15 +225,6 @@ fn platform_to_proto(platform: RuntimePlatform) -> ecs::RuntimePlatform {
             .to_owned()
         }),
     }
-}
-
-/// Converts the tags, which responses carry outside the definition.
-pub(crate) fn tags(definition: &TaskDefinition) -> Vec<ecs::Tag> {
-    let tag = |(key, value): &(String, String)| ecs::Tag {
-        key: Some(key.clone()),
-        value: Some(value.clone()),
-    };
-    definition.content.tags.iter().map(tag).collect()
 }
 
 pub(crate) fn pid_mode_name(mode: PidMode) -> &'static str {

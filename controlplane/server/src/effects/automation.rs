@@ -23,7 +23,7 @@ use crate::access::grant::MinimumRole::{Global, InCluster};
 use crate::access::permission::{Actor, Denial, Permission, tag_keys};
 use crate::actions::trail::Outcome;
 use crate::convert::name;
-use crate::convert::service::settings::tags;
+use crate::convert::tag::Tags;
 use crate::error::ApiError;
 use crate::launch::scheduled;
 use crate::launch::target::{self, Kind};
@@ -124,7 +124,7 @@ pub(crate) fn check_run(
     actor.check(
         state,
         &to_run(state, request),
-        tag_keys(tags(&request.tags)),
+        tag_keys(Tags::new(&request.tags).into_pairs()),
     )
 }
 

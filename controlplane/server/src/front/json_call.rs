@@ -12,6 +12,7 @@ use crate::access::audit;
 use crate::access::permission::Origin;
 use crate::api::table::{Check, Operation};
 use crate::api::{Api, RequestContext};
+use crate::convert::tag;
 use crate::{actions, id, trace};
 
 /// The front end that received a call.
@@ -127,7 +128,10 @@ fn with_service_error_code(service: Option<Service>, fault: Fault) -> Fault {
             "ValidationError" | "InvalidParameterException" | "ClientException",
         ) => "ValidationException",
         (Some(Service::Efs), "ValidationError" | "InvalidParameterException") => "BadRequest",
-        _ => return fault,
+        (_, code) => match service.and_then(|service| tag::error_code(service, code)) {
+            Some(code) => code,
+            None => return fault,
+        },
     };
     Fault {
         code: code.to_owned(),

@@ -53,6 +53,7 @@ pub(super) async fn respond(
             code,
             message,
             status,
+            ..
         }) => {
             let error = json!({"status": "error", "errorType": code, "error": message});
             (status, (JSON, error.to_string()))

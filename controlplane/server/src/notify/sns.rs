@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use super::Notifier;
 use crate::clock;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, fault, not_found};
 use crate::store::document;
 
 const MAX_MESSAGE_BYTES: usize = 40 << 10;
@@ -29,7 +29,7 @@ pub(crate) fn find(state: &ClusterState, arn: &str) -> Result<Topic, ApiError> {
     let name = topic_name(arn)
         .ok_or_else(|| Rejection::invalid(format!("'{arn:.100}' is not the ARN of a topic.")))?;
     document::find(state, name)?
-        .ok_or_else(|| fault("NotFound", format!("Topic {name:.100} does not exist")))
+        .ok_or_else(|| not_found("NotFound", format!("Topic {name:.100} does not exist")))
 }
 
 /// Returns the name under which a topic's endpoints and messages are sealed.
@@ -45,7 +45,7 @@ pub(crate) fn kms_key(state: &ClusterState, topic: &Topic) -> Result<Option<KmsK
         .filter(|key| !kms::is_aws_managed(key));
     key.map(|key| {
         KmsKey::find(state, key).ok_or_else(|| {
-            fault(
+            not_found(
                 "KMSNotFound",
                 format!("The KMS key {key:.100} does not exist."),
             )

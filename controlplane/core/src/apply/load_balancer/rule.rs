@@ -4,7 +4,7 @@ use crate::id::{ListenerRef, RuleId};
 use crate::state::ClusterState;
 use crate::state::load_balancer::condition;
 use crate::state::load_balancer::rule::{Rule, RuleChange, rule_not_found};
-use crate::state::task_definition::tag;
+use crate::state::tag;
 use crate::{Event, Exception, Rejection};
 
 /// ALB allows 100 rules per load balancer, excluding default rules. Here the limit is per listener.

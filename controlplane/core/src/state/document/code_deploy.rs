@@ -3,14 +3,14 @@
 use serde::{Deserialize, Serialize};
 
 use super::compute::Settings;
-use super::{Document, DocumentKind, Tags};
+use super::{Document, DocumentKind, TagPairs};
 use crate::id::{ServiceId, TargetGroupName};
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CodeDeployApplication {
     pub name: String,
-    pub tags: Tags,
+    pub tags: TagPairs,
 }
 
 impl Document for CodeDeployApplication {
@@ -24,7 +24,7 @@ pub struct DeploymentGroup {
     pub service: ServiceId,
     /// The fields of `CreateDeploymentGroup`.
     pub settings: Settings,
-    pub tags: Tags,
+    pub tags: TagPairs,
 }
 
 impl Document for DeploymentGroup {

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::{Document, DocumentKind, Tags};
+use super::{Document, DocumentKind, TagPairs};
 use crate::Timestamp;
 use crate::id::RoleName;
 
@@ -14,7 +14,7 @@ pub type Settings = Map<String, Value>;
 #[serde(default)]
 pub struct KeyPair {
     pub id: String,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub name: String,
     /// In OpenSSH's format.
     pub public_key: String,
@@ -30,7 +30,7 @@ impl Document for KeyPair {
 #[serde(default)]
 pub struct LaunchTemplate {
     pub id: String,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub name: String,
     pub default_version: u32,
     /// Oldest first.
@@ -102,7 +102,7 @@ pub struct InstanceProfile {
     pub name: String,
     pub path: String,
     pub role: Option<RoleName>,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub created_at: Timestamp,
 }
 

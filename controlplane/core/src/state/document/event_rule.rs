@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Document, DocumentKind, Tags};
+use super::{Document, DocumentKind, TagPairs};
 use crate::Timestamp;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -17,7 +17,7 @@ pub struct EventRule {
     pub is_enabled: bool,
     pub role_arn: Option<String>,
     pub targets: Vec<Target>,
-    pub tags: Tags,
+    pub tags: TagPairs,
     /// Why the last event did not reach a target.
     pub failure: Option<String>,
     /// For each target with delayed events, the version of the state after which the oldest of them occurred.
@@ -90,7 +90,7 @@ impl Document for EventSchedule {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct ScheduleGroup {
     pub name: String,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub created_at: Timestamp,
 }
 

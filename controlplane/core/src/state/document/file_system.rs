@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ipnet::Ipv4Net;
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind, Tags};
+use super::{Document, DocumentKind, TagPairs};
 use crate::{ClusterState, Timestamp};
 
 /// The tag that maps a new file system to an existing NFS export.
@@ -17,7 +17,7 @@ pub struct FileSystem {
     pub id: String,
     pub creation_token: String,
     pub created_at: Timestamp,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub storage: Storage,
     pub encrypted: bool,
     pub backed_up: bool,
@@ -55,7 +55,7 @@ pub enum Storage {
 #[serde(default)]
 pub struct AccessPoint {
     pub client_token: String,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub user: Option<PosixUser>,
     pub root: RootDirectory,
 }

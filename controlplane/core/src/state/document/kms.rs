@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind, Tags};
+use super::{Document, DocumentKind, TagPairs};
 use crate::state::sealed::Sealed;
 use crate::{ClusterState, Timestamp};
 
@@ -21,7 +21,7 @@ pub struct KmsKey {
     pub created_at: Timestamp,
     /// The last one encrypts. The others still decrypt.
     pub materials: Vec<KeyMaterial>,
-    pub tags: Tags,
+    pub tags: TagPairs,
 }
 
 impl Document for KmsKey {

@@ -41,7 +41,7 @@ pub struct Dashboard {
     pub name: String,
     pub body: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub tags: super::Tags,
+    pub tags: super::TagPairs,
 }
 
 impl Document for Dashboard {

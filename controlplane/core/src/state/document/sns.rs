@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::notification::{Channel, ChannelKind};
-use super::{Document, DocumentKind, Tags, readable};
+use super::{Document, DocumentKind, TagPairs, readable};
 use crate::advice::NO_MAIL_SERVER;
 use crate::state::sealed::Sealed;
 use crate::{ClusterState, Timestamp};
@@ -14,7 +14,7 @@ use crate::{ClusterState, Timestamp};
 pub struct Topic {
     pub name: String,
     pub attributes: BTreeMap<String, String>,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub subscriptions: Vec<Subscription>,
     /// Why an alarm last failed to publish. A change of the topic clears it.
     pub failure: Option<String>,

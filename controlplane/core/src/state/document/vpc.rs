@@ -10,7 +10,7 @@ use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use serde::{Deserialize, Serialize};
 
 use super::compute::Settings;
-use super::{Document, DocumentKind, Tags};
+use super::{Document, DocumentKind, TagPairs};
 use crate::ClusterState;
 use crate::arn::name_id;
 
@@ -29,7 +29,7 @@ pub fn derived_id(prefix: &str, vpc: &str) -> String {
 #[serde(default)]
 pub struct Vpc {
     pub id: String,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub range: Ipv4Net,
     pub secondary_ranges: Vec<Ipv4Net>,
     pub ipv6_range: Option<Ipv6Net>,
@@ -54,7 +54,7 @@ impl Vpc {
 #[serde(default)]
 pub struct Subnet {
     pub id: String,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub vpc: String,
     pub range: Ipv4Net,
     pub ipv6_range: Option<Ipv6Net>,
@@ -97,7 +97,7 @@ pub struct LaunchOptions {
 #[serde(default)]
 pub struct RouteTable {
     pub id: String,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub vpc: String,
     /// The ID of the target for each address range or prefix list.
     pub routes: BTreeMap<String, String>,
@@ -111,7 +111,7 @@ impl Document for RouteTable {
 #[serde(default)]
 pub struct NetworkAcl {
     pub id: String,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub vpc: String,
     pub entries: Vec<AclEntry>,
 }
@@ -170,7 +170,7 @@ pub struct AclFilter {
 #[serde(default)]
 pub struct PeeringConnection {
     pub id: String,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub requester: PeeringSide,
     pub accepter: PeeringSide,
     pub is_accepted: bool,
@@ -192,7 +192,7 @@ impl Document for PeeringConnection {
 #[serde(default)]
 pub struct PrefixList {
     pub id: String,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub name: String,
     pub is_ipv6: bool,
     /// 0 for one of AWS's own lists, which are empty here.
@@ -213,7 +213,7 @@ impl Document for PrefixList {
 #[serde(default)]
 pub struct DhcpOptions {
     pub id: String,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub options: BTreeMap<String, Vec<String>>,
 }
 
@@ -225,7 +225,7 @@ impl Document for DhcpOptions {
 #[serde(default)]
 pub struct InternetGateway {
     pub id: String,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub vpc: Option<String>,
 }
 
@@ -237,7 +237,7 @@ impl Document for InternetGateway {
 #[serde(default)]
 pub struct EgressOnlyGateway {
     pub id: String,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub vpc: String,
 }
 
@@ -249,7 +249,7 @@ impl Document for EgressOnlyGateway {
 #[serde(default)]
 pub struct NatGateway {
     pub id: String,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub vpc: String,
     /// Empty for a regional gateway.
     pub subnet: String,
@@ -269,7 +269,7 @@ impl Document for NatGateway {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ElasticIp {
     pub id: String,
-    pub tags: Tags,
+    pub tags: TagPairs,
     /// A placeholder that is not routed on the internet.
     pub address: Ipv4Addr,
     #[serde(default, skip_serializing_if = "Settings::is_empty")]
@@ -284,7 +284,7 @@ impl Document for ElasticIp {
 #[serde(default)]
 pub struct VpcEndpoint {
     pub id: String,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub vpc: String,
     pub service: String,
     pub endpoint_type: String,
@@ -312,7 +312,7 @@ impl Document for VpcEndpoint {
 #[serde(default)]
 pub struct FlowLog {
     pub id: String,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub resource: String,
     /// The fields of EC2's description.
     pub settings: serde_json::Value,

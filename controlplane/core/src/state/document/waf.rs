@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Document, Tags};
+use super::{Document, TagPairs};
 use crate::state::document::DocumentKind;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -14,7 +14,7 @@ pub struct WafResource<T> {
     pub description: String,
     /// Changes with every update, and a request must present the current one.
     pub lock_token: String,
-    pub tags: Tags,
+    pub tags: TagPairs,
     pub content: T,
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind, Tags};
+use super::{Document, DocumentKind, TagPairs};
 use crate::arn::name_id;
 use crate::id::LoadBalancerName;
 use crate::{ClusterState, Rejection};
@@ -31,7 +31,7 @@ pub struct Zone {
 pub struct Route53Settings {
     pub caller_reference: Option<String>,
     pub comment: Option<String>,
-    pub tags: Tags,
+    pub tags: TagPairs,
     /// The VPCs that see a private zone, each with the region that the client named. Empty for a public zone.
     pub vpcs: BTreeMap<String, String>,
 }

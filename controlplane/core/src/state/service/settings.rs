@@ -7,8 +7,9 @@ use crate::Rejection;
 use crate::id::ServiceId;
 use crate::state::placement::Constraint;
 use crate::state::priority::{LowPriority, is_spot};
+use crate::state::tag;
 use crate::state::task::TaskSettings;
-use crate::state::task_definition::{TaskDefinition, tag};
+use crate::state::task_definition::TaskDefinition;
 
 const MAX_CAPACITY_PROVIDERS: usize = 20;
 const MAX_WEIGHT: u32 = 1_000;
@@ -263,12 +264,4 @@ pub fn check_capacity(
         ));
     }
     Ok(())
-}
-
-/// Validates a request's tags.
-///
-/// # Errors
-/// Fails on tags that ECS would reject.
-pub fn check_tags(tags: &[(String, String)]) -> Result<(), Rejection> {
-    tag::check(tags)
 }

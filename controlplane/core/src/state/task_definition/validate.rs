@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::{ContainerDefinition, ContainerHealthCheck, NetworkMode, NewTaskDefinition, tag};
+use super::{ContainerDefinition, ContainerHealthCheck, NetworkMode, NewTaskDefinition};
 use crate::state::placement::{Constraint, check_constraints};
+use crate::state::tag;
 use crate::{Cause, Rejection};
 
 const MAX_STORAGE_GIB: u32 = 65_536;

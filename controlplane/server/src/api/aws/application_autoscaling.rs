@@ -6,8 +6,6 @@ mod policy;
 mod resource_id;
 mod scheduled_action;
 
-use std::collections::BTreeMap;
-
 use roadstead_core::arn::name_id;
 use roadstead_core::state::document::scalable_target::{
     NAMESPACE, ScalableTarget, SuspendedState, check_bounds,
@@ -19,10 +17,11 @@ use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
 use crate::api::aws::Nothing;
-use crate::api::aws::tags::{self, Pairs, Tagged};
+use crate::api::aws::tags::{Tagged, tag_handlers};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::seconds;
+use crate::convert::tag::{TagMap, Tags};
 use crate::error::{ApiError, not_found};
 use crate::store::document;
 use resource_id::{ResourceId, as_written, selects};
@@ -39,37 +38,32 @@ operations! {
         DescribeScheduledActions: scheduled_action::describe, read(InAnyCluster(Viewer));
         DeleteScheduledAction: scheduled_action::delete, write(Global(Operator));
         DescribeScalingActivities: activity::describe, read(InAnyCluster(Viewer));
-        ListTagsForResource: tags::list::<ScalableTarget>, read(Global(Operator));
-        TagResource: tags::add::<ScalableTarget>, write(Global(Operator));
-        UntagResource: tags::remove::<ScalableTarget>, write(Global(Operator));
+        ListTagsForResource: list_tags, read(Global(Operator));
+        TagResource: add_tags, write(Global(Operator));
+        UntagResource: remove_tags, write(Global(Operator));
     }
 }
 
 const DIMENSION: &str = "ecs:service:DesiredCount";
 
-impl Tagged for ScalableTarget {
-    type Tags = BTreeMap<String, String>;
+tag_handlers!(
+    tagged,
+    "ResourceARN",
+    TagMap,
+    |_, tags| serde_json::json!({"Tags": tags})
+);
 
-    fn of_arn(state: &ClusterState, wanted: &str) -> Result<(String, Self), ApiError> {
-        let mut targets = document::readable::<Self>(state).into_iter();
-        let Some(found) = targets.find(|target| arn(state, &target.resource) == wanted) else {
-            let text = format!("No scalable target has the ARN {wanted}");
-            return Err(not_found("ResourceNotFoundException", text));
-        };
-        Ok((found.resource.clone(), found))
-    }
-
-    fn tags(&mut self) -> &mut Pairs {
-        &mut self.tags
-    }
-
-    fn read(tags: Self::Tags) -> Pairs {
-        tags.into_iter().collect()
-    }
-
-    fn write(tags: &[(String, String)]) -> Self::Tags {
-        tags.iter().cloned().collect()
-    }
+fn tagged(state: &ClusterState, wanted: &str) -> Result<Tagged, ApiError> {
+    let mut targets = document::readable::<ScalableTarget>(state).into_iter();
+    let Some(target) = targets.find(|target| arn(state, &target.resource) == wanted) else {
+        let text = format!("No scalable target has the ARN {wanted}");
+        return Err(not_found("ResourceNotFoundException", text));
+    };
+    Ok(Tagged::document(
+        target.resource.clone(),
+        target,
+        |target| &mut target.tags,
+    ))
 }
 
 fn invalid(text: impl Into<String>) -> ApiError {
@@ -112,7 +106,7 @@ struct RegisterScalableTargetRequest {
     #[serde(rename = "RoleARN")]
     role_arn: Option<String>,
     suspended_state: Option<SuspendedState>,
-    tags: BTreeMap<String, String>,
+    tags: TagMap,
 }
 
 #[derive(Debug, Serialize)]
@@ -142,7 +136,7 @@ async fn register(
                 role: None,
                 suspended: SuspendedState::default(),
                 created_at: clock::now(),
-                tags: request.tags.clone().into_iter().collect(),
+                tags: Tags::new(&request.tags).checked()?,
                 scheduled_until: Timestamp::default(),
             },
             (None, _) => {

@@ -5,13 +5,13 @@ pub(crate) mod service;
 
 use roadstead_core::ClusterState;
 use roadstead_core::state::document::cloud_map::{Kind, Resource, find, id_of};
-use roadstead_core::state::service::{Service, ServiceStatus, check_tags, is_dns_name};
+use roadstead_core::state::service::{Service, ServiceStatus, is_dns_name};
 use serde::{Deserialize, Serialize};
 
-use crate::api::aws::tags::{self, Pairs, Tagged};
+use crate::api::aws::tags::{Tagged, tag_handlers};
 use crate::api::{Api, operations};
 use crate::convert::seconds;
-use crate::convert::tag::{self, Tag};
+use crate::convert::tag::Tags;
 use crate::error::{ApiError, already_exists, fault, not_found};
 use crate::store::document;
 use crate::{clock, id};
@@ -32,38 +32,28 @@ operations! {
         UpdateService: service::update, write(Global(Operator)).on(&[on::cloud_map]);
         DeleteService: service::delete, write(Global(Operator)).on(&[on::cloud_map]);
         ListInstances: service::list_instances, read(Global(Viewer)).on(&[on::cloud_map]);
-        ListTagsForResource: tags::list::<Resource>, read(Global(Viewer)).on(&[on::cloud_map]);
-        TagResource: tags::add::<Resource>, write(Global(Operator)).on(&[on::cloud_map]);
-        UntagResource: tags::remove::<Resource>, write(Global(Operator)).on(&[on::cloud_map]);
+        ListTagsForResource: list_tags, read(Global(Viewer)).on(&[on::cloud_map]);
+        TagResource: add_tags, write(Global(Operator)).on(&[on::cloud_map]);
+        UntagResource: remove_tags, write(Global(Operator)).on(&[on::cloud_map]);
     }
 }
 
 const NAMESPACE: &str = "ns";
 
-impl Tagged for Resource {
-    type Tags = Vec<Tag>;
+tag_handlers!(tagged);
 
-    fn of_arn(state: &ClusterState, arn: &str) -> Result<(String, Self), ApiError> {
-        let found = find(state, arn)?.ok_or_else(|| {
-            not_found(
-                "ResourceNotFoundException",
-                format!("{arn} does not exist."),
-            )
-        })?;
-        Ok((found.id.clone(), found))
-    }
-
-    fn tags(&mut self) -> &mut Pairs {
-        &mut self.tags
-    }
-
-    fn read(tags: Vec<Tag>) -> Pairs {
-        tag::pairs(tags)
-    }
-
-    fn write(tags: &[(String, String)]) -> Vec<Tag> {
-        tag::told(tags)
-    }
+fn tagged(state: &ClusterState, arn: &str) -> Result<Tagged, ApiError> {
+    let resource = find(state, arn)?.ok_or_else(|| {
+        not_found(
+            "ResourceNotFoundException",
+            format!("{arn} does not exist."),
+        )
+    })?;
+    Ok(Tagged::document(
+        resource.id.clone(),
+        resource,
+        |resource| &mut resource.tags,
+    ))
 }
 
 /// Fields common to namespace and service descriptions.
@@ -78,14 +68,12 @@ struct Summary {
     create_date: f64,
 }
 
-fn new_resource(kind: Kind, name: String, tags: Vec<Tag>) -> Result<Resource, ApiError> {
+fn new_resource(kind: Kind, name: String, tags: &Tags) -> Result<Resource, ApiError> {
     if !is_dns_name(&name) {
         return Err(invalid(
             "Name must have letters, digits, hyphens, underscores and dots: 1 to 63 between dots, 253 in all.",
         ));
     }
-    let tags = tag::pairs(tags);
-    check_tags(&tags)?;
     let id = id::cloud_map(if matches!(kind, Kind::Service(_)) {
         "srv"
     } else {
@@ -97,7 +85,7 @@ fn new_resource(kind: Kind, name: String, tags: Vec<Tag>) -> Result<Resource, Ap
         description: None,
         creator_request_id: None,
         created_at: clock::now(),
-        tags,
+        tags: tags.checked()?,
         kind,
     })
 }

@@ -11,11 +11,11 @@ use roadstead_core::{ClusterState, Rejection};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
-use crate::api::aws::Nothing;
-use crate::api::aws::tags::{Pairs, Tagged};
+use crate::api::aws::tags::{Tagged, tag_handlers};
+use crate::api::aws::{Nothing, dashboard};
 use crate::api::{Api, operations};
 use crate::clock;
-use crate::convert::tag::{Tag, pairs, told};
+use crate::convert::tag::Tags;
 use crate::convert::{seconds, within};
 use crate::error::{ApiError, not_found};
 use crate::store::document;
@@ -35,33 +35,27 @@ operations! {
         DescribeAlarmHistory: state::history, read(InAnyCluster(Viewer)).on(&[on::alarm]);
         EnableAlarmActions: state::enable_actions, write(Global(Operator)).on(&[on::alarm]);
         DisableAlarmActions: state::disable_actions, write(Global(Operator)).on(&[on::alarm]);
-        ListTagsForResource: super::dashboard::list_tags, read(InAnyCluster(Viewer)).on(&[on::alarm]);
-        TagResource: super::dashboard::add_tags, write(Global(Operator)).on(&[on::alarm]);
-        UntagResource: super::dashboard::remove_tags, write(Global(Operator)).on(&[on::alarm]);
+        ListTagsForResource: list_tags, read(InAnyCluster(Viewer)).on(&[on::alarm]);
+        TagResource: add_tags, write(Global(Operator)).on(&[on::alarm]);
+        UntagResource: remove_tags, write(Global(Operator)).on(&[on::alarm]);
     }
 }
 
-impl Tagged for Alarm {
-    type Tags = Vec<Tag>;
+tag_handlers!(tagged);
 
-    fn of_arn(state: &ClusterState, wanted: &str) -> Result<(String, Self), ApiError> {
-        let name = wanted
-            .split_once(":alarm:")
-            .map_or(wanted, |(_, name)| name);
-        Ok((name.to_owned(), find(state, name)?))
+fn tagged(state: &ClusterState, arn: &str) -> Result<Tagged, ApiError> {
+    if let Some(name) = dashboard::name_in(arn) {
+        let dashboard = dashboard::find(state, name)?;
+        return Ok(Tagged::document(name.to_owned(), dashboard, |dashboard| {
+            &mut dashboard.tags
+        }));
     }
-
-    fn tags(&mut self) -> &mut Pairs {
-        &mut self.tags
-    }
-
-    fn read(tags: Self::Tags) -> Pairs {
-        pairs(tags)
-    }
-
-    fn write(tags: &[(String, String)]) -> Self::Tags {
-        told(tags)
-    }
+    let name = arn.split_once(":alarm:").map_or(arn, |(_, name)| name);
+    Ok(Tagged::document(
+        name.to_owned(),
+        find(state, name)?,
+        |alarm| &mut alarm.tags,
+    ))
 }
 
 fn find(state: &ClusterState, name: &str) -> Result<Alarm, ApiError> {
@@ -102,7 +96,7 @@ async fn put(api: &Api, mut request: PutMetricAlarmRequest) -> Result<Nothing, A
     let current = document::find::<Alarm>(&*api.read().await?, &name)?;
     let current = current.map(|alarm| alarm.said).unwrap_or_default();
     Box::pin(call_url::seal(api, &mut request, current)).await?;
-    let given = pairs(std::mem::take(&mut request.tags));
+    let given = Tags::from(std::mem::take(&mut request.tags)).checked()?;
     let put = document::change(api, &name, |state, known: Option<Alarm>| {
         check_owner(state, &name)?;
         // An existing alarm keeps its tags. TagResource changes them.

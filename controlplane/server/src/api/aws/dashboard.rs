@@ -1,18 +1,12 @@
 //! CloudWatch dashboards. They are stored, and the console does not draw them.
 
 use roadstead_core::ClusterState;
-use roadstead_core::state::document::alarm::Alarm;
 use roadstead_core::state::document::monitoring::Dashboard;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::Nothing;
-use super::tags::{
-    self, ListTagsForResourceRequest, ListTagsForResourceResponse, TagResourceRequest,
-    UntagResourceRequest,
-};
 use crate::api::{Api, operations};
-use crate::convert::tag::{self, Tag};
+use crate::convert::tag::Tags;
 use crate::error::{ApiError, fault, not_found};
 use crate::store::document;
 
@@ -30,14 +24,14 @@ operations! {
 struct DashboardRequest {
     dashboard_name: String,
     dashboard_body: String,
-    tags: Vec<Tag>,
+    tags: Tags,
 }
 
 async fn put(api: &Api, request: DashboardRequest) -> Result<Value, ApiError> {
     let dashboard = Dashboard {
         name: request.dashboard_name,
         body: request.dashboard_body,
-        tags: tag::pairs(request.tags),
+        tags: Vec::new(),
     };
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
     if !(1..=255).contains(&dashboard.name.len()) || !dashboard.name.bytes().all(is_allowed) {
@@ -52,10 +46,11 @@ async fn put(api: &Api, request: DashboardRequest) -> Result<Value, ApiError> {
             format!("DashboardBody is not valid JSON: {error}"),
         )
     })?;
+    let tag_change = request.tags.into_change();
     document::change(api, &dashboard.name, |_, stored: Option<Dashboard>| {
         let mut changed = stored.unwrap_or_else(|| dashboard.clone());
         changed.body.clone_from(&dashboard.body);
-        tag::change(&mut changed.tags, dashboard.tags.clone(), &[]);
+        tag_change.apply(&mut changed.tags)?;
         Ok(Some(changed))
     })
     .await?;
@@ -104,7 +99,7 @@ async fn delete(api: &Api, request: DeleteDashboardsRequest) -> Result<Value, Ap
     Ok(json!({}))
 }
 
-fn find(state: &ClusterState, name: &str) -> Result<Dashboard, ApiError> {
+pub(super) fn find(state: &ClusterState, name: &str) -> Result<Dashboard, ApiError> {
     document::find(state, name)?.ok_or_else(|| {
         not_found(
             "ResourceNotFound",
@@ -117,43 +112,8 @@ fn summary(state: &ClusterState, Dashboard { name, .. }: &Dashboard) -> Value {
     json!({"DashboardName": name, "DashboardArn": format!("arn:aws:cloudwatch::{}:dashboard/{name}", state.identity.account)})
 }
 
-/// Returns the name in a dashboard's ARN. CloudWatch's tag operations take any other ARN for an alarm's.
+/// Returns the name in a dashboard's ARN. CloudWatch's tag operations treat any other ARN as an alarm's.
 pub(in crate::api) fn name_in(arn: &str) -> Option<&str> {
     let (_, resource) = arn.strip_prefix("arn:aws:cloudwatch::")?.split_once(':')?;
     resource.strip_prefix("dashboard/")
-}
-
-tags::tagged_by_name!(Dashboard, |state, arn| find(
-    state,
-    name_in(arn).unwrap_or(arn)
-));
-
-pub(super) async fn list_tags(
-    api: &Api,
-    request: ListTagsForResourceRequest,
-) -> Result<ListTagsForResourceResponse<Vec<Tag>>, ApiError> {
-    match name_in(&request.resource_arn) {
-        Some(_) => tags::list::<Dashboard>(api, request).await,
-        None => tags::list::<Alarm>(api, request).await,
-    }
-}
-
-pub(super) async fn add_tags(
-    api: &Api,
-    request: TagResourceRequest<Vec<Tag>>,
-) -> Result<Nothing, ApiError> {
-    match name_in(&request.resource_arn) {
-        Some(_) => tags::add::<Dashboard>(api, request).await,
-        None => tags::add::<Alarm>(api, request).await,
-    }
-}
-
-pub(super) async fn remove_tags(
-    api: &Api,
-    request: UntagResourceRequest,
-) -> Result<Nothing, ApiError> {
-    match name_in(&request.resource_arn) {
-        Some(_) => tags::remove::<Dashboard>(api, request).await,
-        None => tags::remove::<Alarm>(api, request).await,
-    }
 }

@@ -7,7 +7,6 @@ mod layer;
 mod login;
 mod policy;
 mod scan;
-mod tag;
 pub(crate) mod token;
 
 use std::collections::BTreeMap;
@@ -20,11 +19,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::without_nulls;
-use crate::api::aws::Nothing;
+use crate::api::aws::tags::{Tagged, tag_handlers};
 use crate::api::page::{PaginationParams, page};
 use crate::api::{Api, operations};
 use crate::clock;
-use crate::convert::tag::{Tag, pairs};
+use crate::convert::tag::{Tag, Tags};
 use crate::convert::{given, seconds};
 use crate::error::{ApiError, already_exists};
 use crate::store::document;
@@ -43,9 +42,9 @@ operations! {
         SetRepositoryPolicy: policy::set_policy, write(Global(Operator)).on(&[on::repository]);
         GetRepositoryPolicy: policy::get_policy, read(Global(Operator)).on(&[on::repository]);
         DeleteRepositoryPolicy: policy::delete_policy, write(Global(Operator)).on(&[on::repository]);
-        ListTagsForResource: tag::list, read(InAnyCluster(Viewer)).on(&[on::repository]);
-        TagResource: tag::add, write(Global(Operator)).on(&[on::repository]);
-        UntagResource: tag::remove, write(Global(Operator)).on(&[on::repository]);
+        ListTagsForResource: list_tags, read(InAnyCluster(Viewer)).on(&[on::repository]);
+        TagResource: add_tags, write(Global(Operator)).on(&[on::repository]);
+        UntagResource: remove_tags, write(Global(Operator)).on(&[on::repository]);
         PutImage: image::put, write(Owner(Operator)).on(&[on::repository]).direct(OtherEffects);
         BatchGetImage: image::get, read(Owner(Operator)).on(&[on::repository]);
         ListImages: image::list, read(InAnyCluster(Viewer)).on(&[on::repository]);
@@ -158,7 +157,7 @@ struct CreateRepositoryRequest {
     image_tag_mutability_exclusion_filters: Vec<Exclusion>,
     image_scanning_configuration: Option<Scanning>,
     encryption_configuration: Option<Encryption>,
-    tags: Vec<Tag>,
+    tags: Tags,
     #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
@@ -168,7 +167,7 @@ async fn create(api: &Api, request: CreateRepositoryRequest) -> Result<OneReposi
     let mut repository = Repository {
         scanning: request.image_scanning_configuration.unwrap_or_default(),
         encryption: request.encryption_configuration.unwrap_or_default(),
-        tags: pairs(request.tags),
+        tags: request.tags.checked()?,
         ..Repository::new(&name, clock::now())?
     };
     repository.set_mutability(
@@ -354,4 +353,21 @@ async fn put_mutability(
         image_tag_mutability: Some(repository.mutability.clone()),
         ..said(api, &repository)
     })
+}
+
+tag_handlers!(
+    tagged,
+    "resourceArn",
+    Vec<Tag>,
+    |_, tags| serde_json::json!({"tags": tags})
+);
+
+fn tagged(state: &ClusterState, arn: &str) -> Result<Tagged, ApiError> {
+    let (_, name) = arn.split_once(":repository/").ok_or_else(|| unknown(arn))?;
+    let repository = found(state, name)?;
+    Ok(Tagged::document(
+        name.to_owned(),
+        repository,
+        |repository| &mut repository.tags,
+    ))
 }

@@ -47,8 +47,8 @@ operations! {
         ModifyMountTargetSecurityGroups: mount_target::modify_groups, write(Global(Operator)).on(&[on::efs]);
         DeleteMountTarget: mount_target::delete, write(Global(Operator)).on(&[on::efs]);
         ListTagsForResource: tag::list, read(Global(Viewer)).on(&[on::efs]);
-        TagResource: tag::add, write(Global(Operator)).on(&[on::efs]);
-        UntagResource: tag::remove, write(Global(Operator)).on(&[on::efs]);
+        TagResource: tag::add_tags, write(Global(Operator)).on(&[on::efs]);
+        UntagResource: tag::remove_tags, write(Global(Operator)).on(&[on::efs]);
     }
 }
 

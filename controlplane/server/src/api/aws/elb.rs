@@ -9,10 +9,6 @@ mod rule;
 pub(in crate::api) mod tag;
 mod target_group;
 
-use roadstead_core::Command;
-use roadstead_core::state::tagged::TaggedResource;
-use roadstead_proto::elb as wire;
-
 use crate::api::operations;
 
 operations! {
@@ -51,16 +47,4 @@ operations! {
         RegisterTargets: registered_target::register, write(Global(Operator)).on(&[on::elb::target_group]);
         DeregisterTargets: registered_target::deregister, write(Global(Operator)).on(&[on::elb::target_group]);
     }
-}
-
-/// Returns the command that tags a new resource, if there are any tags.
-pub(in crate::api) fn tags(resource: TaggedResource, tags: Vec<wire::Tag>) -> Option<Command> {
-    let tags = tags.into_iter();
-    let pair = |tag: wire::Tag| (tag.key.unwrap_or_default(), tag.value.unwrap_or_default());
-    let added: Vec<_> = tags.map(pair).collect();
-    (!added.is_empty()).then(|| Command::Tag {
-        resource,
-        added,
-        removed: Vec::new(),
-    })
 }

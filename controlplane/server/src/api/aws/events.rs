@@ -12,10 +12,11 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use self::timed_task::TimedTask;
-use super::{tags, without_nulls};
+use super::without_nulls;
+use crate::api::aws::tags::{Tagged, tag_handlers};
 use crate::api::{Api, operations};
 use crate::clock;
-use crate::convert::tag::{Tag, pairs};
+use crate::convert::tag::Tags;
 use crate::convert::{named, simple_name, within};
 use crate::error::{ApiError, fault, not_found};
 use crate::store::document;
@@ -33,16 +34,23 @@ operations! {
         ListTargetsByRule: target::list, read(Global(Viewer)).on(&[on::event_rule]);
         DescribeEventBus: describe_bus, read(Global(Viewer));
         TestEventPattern: test_pattern, read(Global(Viewer));
-        ListTagsForResource: tags::list::<EventRule>, read(Global(Viewer)).on(&[on::event_rule]);
-        TagResource: tags::add::<EventRule>, write(Global(Operator)).on(&[on::event_rule]);
-        UntagResource: tags::remove::<EventRule>, write(Global(Operator)).on(&[on::event_rule]);
+        ListTagsForResource: list_tags, read(Global(Viewer)).on(&[on::event_rule]);
+        TagResource: add_tags, write(Global(Operator)).on(&[on::event_rule]);
+        UntagResource: remove_tags, write(Global(Operator)).on(&[on::event_rule]);
     }
 }
 
 /// EventBridge's limit for one bus.
 const MAX_RULES: usize = 300;
 
-tags::tagged_by_name!(EventRule, find);
+tag_handlers!(tagged);
+
+fn tagged(state: &ClusterState, arn: &str) -> Result<Tagged, ApiError> {
+    let rule = find(state, arn)?;
+    Ok(Tagged::document(rule.name.clone(), rule, |rule| {
+        &mut rule.tags
+    }))
+}
 
 fn find(state: &ClusterState, reference: &str) -> Result<EventRule, ApiError> {
     let name = reference
@@ -164,7 +172,7 @@ struct PutRuleRequest {
     schedule_expression: Option<String>,
     state: Option<String>,
     role_arn: Option<String>,
-    tags: Vec<Tag>,
+    tags: Tags,
 }
 
 async fn put(api: &Api, request: PutRuleRequest) -> Result<Value, ApiError> {
@@ -194,7 +202,7 @@ async fn put(api: &Api, request: PutRuleRequest) -> Result<Value, ApiError> {
         schedule: request.schedule_expression,
         is_enabled: is_enabled(request.state.as_deref())?,
         role_arn: request.role_arn,
-        tags: pairs(request.tags),
+        tags: request.tags.checked()?,
         ..EventRule::default()
     };
     change(api, &new.name, &request.event_bus_name, &|state, known| {

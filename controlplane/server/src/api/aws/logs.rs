@@ -9,8 +9,6 @@ mod saved_query;
 mod stream;
 mod subscription_filter;
 
-use std::collections::BTreeMap;
-
 use roadstead_core::state::document::{Document, DocumentKind};
 use roadstead_core::state::log_group::{LogGroup, LogGroupChange, unknown};
 use roadstead_core::state::tagged::TaggedResource;
@@ -21,6 +19,7 @@ use serde_json::{Value, json};
 use crate::api::aws::{Nothing, without_nulls};
 use crate::api::{Api, operations};
 use crate::clock;
+use crate::convert::tag::{TagChange, TagMap, Tags};
 use crate::convert::{given, within};
 use crate::error::{ApiError, not_found};
 use crate::store::document;
@@ -87,7 +86,7 @@ async fn delete_document<T: Document>(api: &Api, name: &str) -> Result<(), ApiEr
 #[serde(rename_all = "camelCase", default)]
 pub(in crate::api) struct CreateLogGroupRequest {
     log_group_name: Option<String>,
-    tags: BTreeMap<String, String>,
+    tags: TagMap,
     log_group_class: Option<String>,
     kms_key_id: Option<String>,
     deletion_protection_enabled: bool,
@@ -110,7 +109,7 @@ async fn create(api: &Api, request: CreateLogGroupRequest) -> Result<Nothing, Ap
         .then_some(LogGroupChange::DeletionProtection(true));
     let mut commands = vec![Command::CreateLogGroup {
         group: group.clone(),
-        tags: request.tags.into_iter().collect(),
+        tags: Tags::new(&request.tags).into_pairs(),
         at: clock::now(),
     }];
     for change in [class, key, protection].into_iter().flatten() {
@@ -274,31 +273,31 @@ async fn list_tags_by_name(api: &Api, request: LogGroupRequest) -> Result<Value,
     let state = api.read().await?;
     let name = existing(&state, named(request.log_group_name.as_deref())?)?;
     let group = state.log_groups.get(&name).cloned().unwrap_or_default();
-    Ok(json!({"tags": BTreeMap::from_iter(group.tags)}))
+    Ok(json!({"tags": Tags::print::<TagMap>(&group.tags)}))
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct TagResourceRequest {
     resource_arn: Option<String>,
-    tags: BTreeMap<String, String>,
+    tags: TagMap,
 }
 
 async fn tag(api: &Api, request: TagResourceRequest) -> Result<Nothing, ApiError> {
     let name = of_arn(request.resource_arn.as_deref())?;
-    change_tags(api, name, request.tags, Vec::new()).await
+    change_tags(api, name, Tags::new(&request.tags).into_change()).await
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct TagLogGroupRequest {
     log_group_name: Option<String>,
-    tags: BTreeMap<String, String>,
+    tags: TagMap,
 }
 
 async fn tag_by_name(api: &Api, request: TagLogGroupRequest) -> Result<Nothing, ApiError> {
     let name = named(request.log_group_name.as_deref())?;
-    change_tags(api, name, request.tags, Vec::new()).await
+    change_tags(api, name, Tags::new(&request.tags).into_change()).await
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -310,7 +309,7 @@ struct UntagResourceRequest {
 
 async fn untag(api: &Api, request: UntagResourceRequest) -> Result<Nothing, ApiError> {
     let name = of_arn(request.resource_arn.as_deref())?;
-    change_tags(api, name, BTreeMap::new(), request.tag_keys).await
+    change_tags(api, name, TagChange::remove(request.tag_keys)).await
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -322,20 +321,11 @@ struct UntagLogGroupRequest {
 
 async fn untag_by_name(api: &Api, request: UntagLogGroupRequest) -> Result<Nothing, ApiError> {
     let name = named(request.log_group_name.as_deref())?;
-    change_tags(api, name, BTreeMap::new(), request.tags).await
+    change_tags(api, name, TagChange::remove(request.tags)).await
 }
 
-async fn change_tags(
-    api: &Api,
-    name: String,
-    added: BTreeMap<String, String>,
-    removed: Vec<String>,
-) -> Result<Nothing, ApiError> {
-    let command = Command::Tag {
-        resource: TaggedResource::LogGroup(name.clone()),
-        added: added.into_iter().collect(),
-        removed,
-    };
+async fn change_tags(api: &Api, name: String, change: TagChange) -> Result<Nothing, ApiError> {
+    let command = change.into_command(TaggedResource::LogGroup(name.clone()));
     write_to(api, name, command).await
 }
 

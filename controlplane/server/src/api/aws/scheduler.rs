@@ -4,16 +4,14 @@ mod group;
 
 use std::time::Duration;
 
-use roadstead_core::state::document::event_rule::{
-    EventSchedule, ScheduleDefinition, ScheduleGroup,
-};
+use roadstead_core::state::document::event_rule::{EventSchedule, ScheduleDefinition};
 use roadstead_core::{ClusterState, Command, Rejection, Timestamp};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::events::timed_task::{self, TimedTask};
 use super::events::{check_name, is_enabled, page};
-use super::{tags, without_nulls};
+use super::without_nulls;
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::seconds;
@@ -31,9 +29,9 @@ operations! {
         GetScheduleGroup: group::get, read(Global(Viewer)).on(&[on::schedule_group]);
         DeleteScheduleGroup: group::delete, write(Global(Operator)).on(&[on::schedule_group]);
         ListScheduleGroups: group::list, read(Global(Viewer));
-        ListTagsForResource: tags::list::<ScheduleGroup>, read(Global(Viewer)).on(&[on::schedule_group]);
-        TagResource: tags::add::<ScheduleGroup>, write(Global(Operator)).on(&[on::schedule_group]);
-        UntagResource: tags::remove::<ScheduleGroup>, write(Global(Operator)).on(&[on::schedule_group]);
+        ListTagsForResource: group::list_tags, read(Global(Viewer)).on(&[on::schedule_group]);
+        TagResource: group::add_tags, write(Global(Operator)).on(&[on::schedule_group]);
+        UntagResource: group::remove_tags, write(Global(Operator)).on(&[on::schedule_group]);
     }
 }
 

@@ -11,9 +11,10 @@ use roadstead_wire::ErrorKind;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{tags, without_nulls};
+use super::without_nulls;
+use crate::api::aws::tags::{Tagged, tag_handlers};
 use crate::api::{Api, operations};
-use crate::convert::tag::{Tag, pairs};
+use crate::convert::tag::Tags;
 use crate::convert::{given, simple_name};
 use crate::error::{ApiError, fault};
 use crate::id;
@@ -34,13 +35,20 @@ operations! {
         SetSubscriptionAttributes: subscription::set_attribute, write(Global(Operator)).on(&[on::topic]);
         ListSubscriptions: subscription::list, read(Global(Viewer));
         ListSubscriptionsByTopic: subscription::list_by_topic, read(Global(Viewer)).on(&[on::topic]);
-        ListTagsForResource: tags::list::<Topic>, read(Global(Viewer)).on(&[on::topic]);
-        TagResource: tags::add::<Topic>, write(Global(Operator)).on(&[on::topic]);
-        UntagResource: tags::remove::<Topic>, write(Global(Operator)).on(&[on::topic]);
+        ListTagsForResource: list_tags, read(Global(Viewer)).on(&[on::topic]);
+        TagResource: add_tags, write(Global(Operator)).on(&[on::topic]);
+        UntagResource: remove_tags, write(Global(Operator)).on(&[on::topic]);
     }
 }
 
-tags::tagged_by_name!(Topic, sns::find);
+tag_handlers!(tagged);
+
+fn tagged(state: &ClusterState, arn: &str) -> Result<Tagged, ApiError> {
+    let topic = sns::find(state, arn)?;
+    Ok(Tagged::document(topic.name.clone(), topic, |topic| {
+        &mut topic.tags
+    }))
+}
 
 /// Finds a topic, and applies the one denial that its policy can have.
 fn find(api: &Api, state: &ClusterState, arn: &str) -> Result<Topic, ApiError> {
@@ -79,7 +87,7 @@ async fn change(
 struct CreateTopicRequest {
     name: String,
     attributes: BTreeMap<String, String>,
-    tags: Vec<Tag>,
+    tags: Tags,
 }
 
 async fn create(api: &Api, request: CreateTopicRequest) -> Result<Value, ApiError> {
@@ -87,10 +95,11 @@ async fn create(api: &Api, request: CreateTopicRequest) -> Result<Value, ApiErro
         return Err(Rejection::invalid("FIFO topics are not supported.").into());
     }
     let name = simple_name(&request.name, 256, "Name")?;
+    let tags = request.tags.checked()?;
     let state = document::change(api, name, |state, known: Option<Topic>| {
         let mut topic = known.clone().unwrap_or_else(|| Topic {
             name: name.to_owned(),
-            tags: pairs(request.tags.clone()),
+            tags: tags.clone(),
             ..Topic::default()
         });
         for (name, value) in &request.attributes {

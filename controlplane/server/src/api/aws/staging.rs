@@ -16,7 +16,7 @@ use super::Nothing;
 use super::cloudformation::{open, seal};
 use crate::api::{Api, operations};
 use crate::clock;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, fault, limit_exceeded, not_found};
 use crate::jobs::{Job, Step};
 use crate::store::document::{self, find, is_stored, removal, replacement};
 
@@ -142,6 +142,7 @@ async fn head(api: &Api, request: Request) -> Result<Nothing, ApiError> {
     match visible(&*api.read().await?, &request.name()) {
         Some(_) => Ok(Nothing {}),
         None => Err(Fault::new("NoSuchKey", "The specified key does not exist.")
+            .with_kind(roadstead_wire::ErrorKind::NotFound)
             .with_status(http::StatusCode::NOT_FOUND)
             .into()),
     }
@@ -150,7 +151,10 @@ async fn head(api: &Api, request: Request) -> Result<Nothing, ApiError> {
 async fn put(api: &Api, request: Request) -> Result<Nothing, ApiError> {
     let state = api.read().await?;
     if !accepts(&state, &request.bucket, &request.key) {
-        return Err(fault("NoSuchBucket", "Only templates can be staged here."));
+        return Err(not_found(
+            "NoSuchBucket",
+            "Only templates can be staged here.",
+        ));
     }
     if state
         .documents_of(DocumentKind::StagedFile)
@@ -158,7 +162,7 @@ async fn put(api: &Api, request: Request) -> Result<Nothing, ApiError> {
         .sum::<usize>()
         > MAX_TOTAL_BYTES
     {
-        return Err(fault(
+        return Err(limit_exceeded(
             "QuotaExceeded",
             "The staged files use more than 128 MiB. Each expires after 7 days.",
         ));

@@ -14,7 +14,7 @@ use crate::access::policies::trust;
 use crate::api::aws::iam::{identity_provider, managed_policy, policy_document};
 use crate::api::{Api, operations};
 use crate::convert::given;
-use crate::convert::tag::{Tag, pairs};
+use crate::convert::tag::Tags;
 use crate::error::{ApiError, fault};
 pub(crate) use session::{Credentials, Opened, make, open};
 
@@ -63,7 +63,7 @@ struct AssumeRoleRequest {
     role_session_name: Option<String>,
     duration_seconds: Option<i32>,
     external_id: Option<String>,
-    tags: Vec<Tag>,
+    tags: Tags,
     policy: Option<String>,
     policy_arns: Vec<PolicyDescriptor>,
 }
@@ -130,7 +130,7 @@ async fn assume_role(
         kind: "AWS",
         names: &names,
     };
-    let tags = pairs(request.tags);
+    let tags = request.tags.checked()?;
     let needed = ["sts:AssumeRole", "sts:TagSession"];
     let needed = &needed[..if tags.is_empty() { 1 } else { 2 }];
     let trusts = |action: &&str| policy.trusts(taker, action, &context) == Decision::Allowed;
@@ -184,7 +184,7 @@ async fn begin(
     duration: Option<i32>,
 ) -> Result<AssumeRoleResponse, ApiError> {
     let refuse = |text: String| ApiError::from(Fault::new("ValidationError", text));
-    let Session { name, tags, .. } = &session;
+    let Session { name, .. } = &session;
     let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
     if !(2..=64).contains(&name.len()) || !name.bytes().all(letter) {
         let text = "RoleSessionName must have 2 to 64 letters, digits and _+=,.@-";
@@ -196,9 +196,6 @@ async fn begin(
         return Err(refuse(format!(
             "The requested DurationSeconds must be {MIN_SESSION_SECONDS} to the MaxSessionDuration set for this role, {longest}"
         )));
-    }
-    if tags.len() > 50 {
-        return Err(refuse("A session may have at most 50 tags".to_owned()));
     }
     check_policies(state, &session)?;
     let principal = Principal::Session(session.clone());

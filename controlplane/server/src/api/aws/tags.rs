@@ -1,126 +1,146 @@
-//! ListTagsForResource, TagResource and UntagResource, for documents that a request names by `ResourceARN`.
+//! The operations that list, add and remove tags. A service only supplies the function that finds a resource.
 
-use roadstead_core::{ClusterState, Rejection};
-use serde::{Deserialize, Serialize};
+use roadstead_core::state::tagged::TaggedResource;
+use roadstead_core::{ClusterState, Command, Rejection};
 
 use crate::api::Api;
 use crate::api::aws::Nothing;
-use crate::convert::tag;
+use crate::convert::tag::{TagChange, TagPairs};
 use crate::error::ApiError;
 use crate::store::document::{self, Document};
 
-/// Keys and values.
-pub(in crate::api) type Pairs = Vec<(String, String)>;
+/// Finds a resource by the ARN, ID or name in a request.
+pub(in crate::api) type Find = fn(&ClusterState, &str) -> Result<Tagged, ApiError>;
 
-/// A document with tags.
-pub(in crate::api) trait Tagged: Document {
-    /// The API's wire format for tags.
-    type Tags;
+type Write = Box<dyn FnOnce(&ClusterState, TagChange) -> Result<Command, ApiError>>;
 
-    /// Finds a document by ARN, and returns it with its name.
-    fn of_arn(state: &ClusterState, arn: &str) -> Result<(String, Self), ApiError>;
-    fn tags(&mut self) -> &mut Pairs;
-    fn read(tags: Self::Tags) -> Pairs;
-    fn write(tags: &[(String, String)]) -> Self::Tags;
+/// A resource's tags, and the way to change them.
+pub(in crate::api) struct Tagged {
+    /// The tags that clients see.
+    pub(super) tags: TagPairs,
+    write: Write,
 }
 
-/// Implements [`Tagged`] for a document with the fields `name` and `tags`, given the function that finds it by its ARN.
-macro_rules! tagged_by_name {
-    ($document:ty, $find:expr) => {
-        impl $crate::api::aws::tags::Tagged for $document {
-            type Tags = Vec<$crate::convert::tag::Tag>;
+impl Tagged {
+    pub(super) fn new(
+        tags: TagPairs,
+        write: impl FnOnce(&ClusterState, TagChange) -> Result<Command, ApiError> + 'static,
+    ) -> Self {
+        let write: Write = Box::new(write);
+        Self { tags, write }
+    }
 
-            fn of_arn(
-                state: &roadstead_core::ClusterState,
-                arn: &str,
-            ) -> Result<(String, Self), $crate::error::ApiError> {
-                $find(state, arn).map(|found: Self| (found.name.clone(), found))
+    /// For a document that is stored under `name`.
+    pub(super) fn document<T: Document + 'static>(
+        name: String,
+        mut document: T,
+        tags: fn(&mut T) -> &mut TagPairs,
+    ) -> Self {
+        let current = tags(&mut document).clone();
+        Self::new(current, move |state, change| {
+            if !document::is_stored::<T>(state, &name) {
+                let text = format!("{name} is managed by another resource and cannot be tagged");
+                return Err(Rejection::validation(text).into());
             }
+            change.apply(tags(&mut document))?;
+            Ok(document::replacement(state, &name, &document)?)
+        })
+    }
 
-            fn tags(&mut self) -> &mut $crate::api::aws::tags::Pairs {
-                &mut self.tags
-            }
+    /// For a resource that is not a document.
+    pub(super) fn resource(
+        state: &ClusterState,
+        resource: TaggedResource,
+    ) -> Result<Self, ApiError> {
+        let current = state.tags(&resource)?.to_vec();
+        Ok(Self::new(current, move |_, change| {
+            Ok(change.into_command(resource))
+        }))
+    }
+}
 
-            fn read(tags: Self::Tags) -> $crate::api::aws::tags::Pairs {
-                $crate::convert::tag::pairs(tags)
-            }
+pub(super) async fn list(api: &Api, find: Find, reference: &str) -> Result<TagPairs, ApiError> {
+    let state = api.read().await?;
+    Ok(find(&state, reference)?.tags)
+}
 
-            fn write(tags: &[(String, String)]) -> Self::Tags {
-                $crate::convert::tag::told(tags)
-            }
+pub(super) async fn change(
+    api: &Api,
+    find: Find,
+    reference: &str,
+    change: TagChange,
+) -> Result<Nothing, ApiError> {
+    let decide = |state: &ClusterState| -> Result<Command, ApiError> {
+        (find(state, reference)?.write)(state, change.clone())
+    };
+    api.retry(&decide).await?;
+    Ok(Nothing {})
+}
+
+/// Declares the handlers `add_tags` and `remove_tags`, given a [`Find`], the field that names the resource, and the format of tags.
+///
+/// A fourth argument declares `list_tags` too: it builds the response from the resource's name and its tags. With only a [`Find`], all
+/// three handlers have the requests and responses that most services use.
+macro_rules! tag_handlers {
+    ($find:expr) => {
+        $crate::api::aws::tags::tag_handlers!($find, "ResourceARN", Vec<$crate::convert::tag::Tag>, |_, tags| {
+            serde_json::json!({"Tags": tags})
+        });
+    };
+    ($find:expr, $field:tt, $format:ty) => {
+        #[derive(Debug, Default, serde::Deserialize)]
+        #[serde(rename_all = "PascalCase", default)]
+        pub(in crate::api) struct AddTagsRequest {
+            #[serde(rename = $field)]
+            resource: Option<String>,
+            tags: $format,
+        }
+
+        pub(in crate::api) async fn add_tags(
+            api: &$crate::api::Api,
+            request: AddTagsRequest,
+        ) -> Result<$crate::api::aws::Nothing, $crate::error::ApiError> {
+            let reference = $crate::convert::given(request.resource.as_deref(), $field)?;
+            let change = $crate::convert::tag::Tags::new(&request.tags).into_change();
+            $crate::api::aws::tags::change(api, $find, reference, change).await
+        }
+
+        #[derive(Debug, Default, serde::Deserialize)]
+        #[serde(rename_all = "PascalCase", default)]
+        pub(in crate::api) struct RemoveTagsRequest {
+            #[serde(rename = $field)]
+            resource: Option<String>,
+            tag_keys: Vec<String>,
+        }
+
+        pub(in crate::api) async fn remove_tags(
+            api: &$crate::api::Api,
+            request: RemoveTagsRequest,
+        ) -> Result<$crate::api::aws::Nothing, $crate::error::ApiError> {
+            let reference = $crate::convert::given(request.resource.as_deref(), $field)?;
+            let change = $crate::convert::tag::TagChange::remove(request.tag_keys);
+            $crate::api::aws::tags::change(api, $find, reference, change).await
+        }
+    };
+    ($find:expr, $field:tt, $format:ty, $respond:expr) => {
+        $crate::api::aws::tags::tag_handlers!($find, $field, $format);
+
+        #[derive(Debug, Default, serde::Deserialize)]
+        #[serde(default)]
+        pub(in crate::api) struct ListTagsRequest {
+            #[serde(rename = $field)]
+            resource: Option<String>,
+        }
+
+        pub(in crate::api) async fn list_tags(
+            api: &$crate::api::Api,
+            request: ListTagsRequest,
+        ) -> Result<serde_json::Value, $crate::error::ApiError> {
+            let reference = $crate::convert::given(request.resource.as_deref(), $field)?;
+            let tags = $crate::api::aws::tags::list(api, $find, reference).await?;
+            let respond: fn(&str, $format) -> serde_json::Value = $respond;
+            Ok(respond(reference, $crate::convert::tag::Tags::print(&tags)))
         }
     };
 }
-pub(super) use tagged_by_name;
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-pub(in crate::api) struct ListTagsForResourceRequest {
-    #[serde(rename = "ResourceARN")]
-    pub(super) resource_arn: String,
-}
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(in crate::api) struct ListTagsForResourceResponse<Tags> {
-    tags: Tags,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub(in crate::api) struct TagResourceRequest<Tags> {
-    #[serde(rename = "ResourceARN")]
-    pub(super) resource_arn: String,
-    tags: Tags,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub(in crate::api) struct UntagResourceRequest {
-    #[serde(rename = "ResourceARN")]
-    pub(super) resource_arn: String,
-    tag_keys: Vec<String>,
-}
-
-pub(in crate::api) async fn list<T: Tagged>(
-    api: &Api,
-    request: ListTagsForResourceRequest,
-) -> Result<ListTagsForResourceResponse<T::Tags>, ApiError> {
-    let (_, mut found) = T::of_arn(&*api.read().await?, &request.resource_arn)?;
-    Ok(ListTagsForResourceResponse {
-        tags: T::write(found.tags()),
-    })
-}
-
-pub(in crate::api) async fn add<T: Tagged>(
-    api: &Api,
-    request: TagResourceRequest<T::Tags>,
-) -> Result<Nothing, ApiError> {
-    change::<T>(api, &request.resource_arn, &T::read(request.tags), &[]).await
-}
-
-pub(in crate::api) async fn remove<T: Tagged>(
-    api: &Api,
-    request: UntagResourceRequest,
-) -> Result<Nothing, ApiError> {
-    change::<T>(api, &request.resource_arn, &[], &request.tag_keys).await
-}
-
-async fn change<T: Tagged>(
-    api: &Api,
-    arn: &str,
-    added: &[(String, String)],
-    removed: &[String],
-) -> Result<Nothing, ApiError> {
-    let name = T::of_arn(&*api.read().await?, arn)?.0;
-    let changed = document::change(api, &name, |state, stored: Option<T>| {
-        let (_, mut found) = T::of_arn(state, arn)?;
-        if stored.is_none() {
-            let text = format!("{name} is managed by another resource and cannot be tagged");
-            return Err(Rejection::validation(text).into());
-        }
-        tag::change(found.tags(), added.to_vec(), removed);
-        Ok(Some(found))
-    });
-    changed.await.map(|_| Nothing {})
-}
+pub(super) use tag_handlers;

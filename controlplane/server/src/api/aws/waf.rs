@@ -7,13 +7,12 @@ mod resource;
 mod web_acl;
 
 use roadstead_core::ClusterState;
-use roadstead_core::state::document::Tag;
 use roadstead_core::state::document::waf::{Addresses, Rules};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::api::{Api, operations};
-use crate::convert::tag;
+use crate::api::aws::tags::{Tagged, tag_handlers};
+use crate::api::operations;
+use crate::convert::tag::Tag;
 use crate::error::{ApiError, fault};
 
 operations! {
@@ -48,42 +47,16 @@ pub(in crate::api) fn stored_arn(state: &ClusterState, reference: &str) -> Optio
         .ok()
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct TagsRequest {
-    resource_arn: String,
-    tags: Vec<Tag>,
-    tag_keys: Vec<String>,
-}
+tag_handlers!(tagged, "ResourceArn", Vec<Tag>, |arn, tags| {
+    json!({"TagInfoForResource": {"ResourceARN": arn, "TagList": tags}})
+});
 
-async fn list_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
-    let (state, arn) = (api.read().await?, &request.resource_arn);
-    let tags = match resource::find::<Addresses>(&state, arn) {
-        Ok(set) => set.tags,
-        Err(_) => resource::find::<Rules>(&state, arn)?.tags,
-    };
-    Ok(json!({"TagInfoForResource": {"ResourceARN": arn, "TagList": tag::told(&tags)}}))
-}
-
-async fn add_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
-    change_tags(api, &request.resource_arn, &tag::pairs(request.tags), &[]).await
-}
-
-async fn remove_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
-    change_tags(api, &request.resource_arn, &[], &request.tag_keys).await
-}
-
-async fn change_tags(
-    api: &Api,
-    arn: &str,
-    added: &[(String, String)],
-    removed: &[String],
-) -> Result<Value, ApiError> {
-    if arn.contains("/ipset/") {
-        resource::change_tags::<Addresses>(api, arn, added, removed).await
-    } else {
-        resource::change_tags::<Rules>(api, arn, added, removed).await
+fn tagged(state: &ClusterState, arn: &str) -> Result<Tagged, ApiError> {
+    if let Ok(set) = resource::find::<Addresses>(state, arn) {
+        return Ok(Tagged::document(set.id.clone(), set, |set| &mut set.tags));
     }
+    let acl = resource::find::<Rules>(state, arn)?;
+    Ok(Tagged::document(acl.id.clone(), acl, |acl| &mut acl.tags))
 }
 
 fn invalid(message: impl Into<String>) -> ApiError {

@@ -37,7 +37,7 @@ impl Client {
             })
     }
 
-    /// Sends `ACTION JSON`, and returns the response or `{"error": MESSAGE}`.
+    /// Sends `ACTION JSON`, and returns the response or `{"error": MESSAGE, "code": CODE}`.
     async fn call(&self, request: &str) -> Value {
         let request = self.expand(request);
         let (action, input) = request.split_once(' ').unwrap();
@@ -45,7 +45,8 @@ impl Client {
             .server
             .aws(action, serde_json::from_str(input).expect(input))
             .await;
-        let response = response.unwrap_or_else(|fault| json!({"error": fault.message}));
+        let response =
+            response.unwrap_or_else(|fault| json!({"error": fault.message, "code": fault.code}));
         assert!(
             !response.to_string().contains("us-east-1"),
             "{request}: {response}"
@@ -84,6 +85,14 @@ impl Client {
                 }
             }
         }
+    }
+
+    /// Sends a line of a script, which must fail with this code and this text in its message.
+    async fn assert_rejected(&self, line: &str, code: &str, text: &str) {
+        let response = self.call(line.split(" | ").next().unwrap()).await;
+        assert_eq!(response["code"], code, "{line}: {response}");
+        let message = response["error"].as_str().unwrap();
+        assert!(message.contains(text), "{line}: {message}");
     }
 
     async fn register_host(&self) {
@@ -136,12 +145,37 @@ async fn groups_and_their_parts_read_back_and_change_in_place() {
     assert!(client.has_no_effect("hosts") && client.has_no_effect("busy"));
 }
 
+/// Fills in a request of `tags.txt` with a tag for each key.
+fn with_tags(request: &str, keys: &[impl AsRef<str>]) -> String {
+    let request = request
+        .replace("SPECIFICATION", r#""TagSpecification":[{"Tag":TAGS}]"#)
+        .replace("TAGS", r#"[{"Key":KEY,"Value":"1"}]"#);
+    let Some((before, after)) = request.split_once("KEY") else {
+        return request;
+    };
+
+    // The part to repeat is a key in a list, an entry of a map, or an object.
+    let (start, length) = match after.chars().next() {
+        Some(']') => (before.len(), 0),
+        Some(':') => (before.len(), after.find('}').unwrap()),
+        _ => (before.rfind('{').unwrap(), after.find('}').unwrap() + 1),
+    };
+    let (head, prefix) = before.split_at(start);
+    let (suffix, tail) = after.split_at(length);
+    let entries = keys
+        .iter()
+        .map(|key| format!("{prefix}\"{}\"{suffix}", key.as_ref()));
+    format!("{head}{}{tail}", Vec::from_iter(entries).join(","))
+}
+
 #[tokio::test]
-async fn every_resource_is_created_with_tags_and_tagged_and_untagged() {
+async fn every_resource_is_tagged_and_untagged_within_the_same_limits() {
+    let long_key = ["k".repeat(129)];
+    let fifty_keys = Vec::from_iter((0..50).map(|key| format!("key{key}")));
     let mut client = Client::start().await;
     client.register_host().await;
     let table = script("tags");
-    let mut steps = Vec::new();
+    let mut steps: Vec<&str> = Vec::new();
     for line in table
         .lines()
         .filter(|line| !line.is_empty() && !line.starts_with('#'))
@@ -150,15 +184,29 @@ async fn every_resource_is_created_with_tags_and_tagged_and_untagged() {
             steps = operations.split(" | ").collect();
             continue;
         }
-        let tagged = |request: &str, key: &str| {
-            request
-                .replace("SPECIFICATION", r#""TagSpecification":[{"Tag":TAGS}]"#)
-                .replace("TAGS", r#"[{"Key":KEY,"Value":"1"}]"#)
-                .replace("KEY", &format!("\"{key}\""))
+        let [list, add, remove, invalid, too_many] = steps[..] else {
+            panic!("invalid steps: {steps:?}");
         };
-        let (create, list) = (tagged(&line.replace(" && ", "\n"), "first"), steps[0]);
-        let (add, remove) = (tagged(steps[1], "second"), tagged(steps[2], "first"));
-        client.run(&format!("{create}\n{add}\n{list} |  has first |  has second\n{remove}\n{list} |  lacks first |  has second")).await;
+
+        for create in line.split(" && ") {
+            let rejected = with_tags(create, &long_key);
+            if rejected != create {
+                client.assert_rejected(&rejected, invalid, "1 to 128").await;
+            }
+            client.run(&with_tags(create, &["first"])).await;
+        }
+
+        // With the first tag, fifty more are too many.
+        client
+            .assert_rejected(&with_tags(add, &fifty_keys), too_many, "at most 50")
+            .await;
+        client
+            .assert_rejected(&with_tags(add, &["aws:key"]), invalid, "must not begin")
+            .await;
+
+        let add = with_tags(add, &["second"]);
+        let remove = with_tags(remove, &["first"]);
+        client.run(&format!("{add}\n{list} |  has first |  has second\n{remove}\n{list} |  lacks first |  has second")).await;
     }
     client.register_host().await;
     client.run(&script("tag_rules")).await;

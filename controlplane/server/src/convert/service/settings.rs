@@ -10,6 +10,7 @@ use roadstead_proto::ecs;
 
 use super::request::all;
 use crate::convert::number::unsigned;
+use crate::convert::tag::Tags;
 use crate::convert::task::volume;
 use crate::convert::{count, placement};
 
@@ -53,7 +54,7 @@ pub(super) fn from_request(
         propagate_tags: propagate_tags(request.propagate_tags.as_deref())?,
         execute_command: request.enable_execute_command,
         availability_zone_rebalancing: switch(rebalancing, "availabilityZoneRebalancing")?,
-        tags: tags(&request.tags),
+        tags: Tags::new(&request.tags).into_pairs(),
         volumes: volume::from_proto(&request.volume_configurations)?,
         placement_constraints: placement::constraints(&request.placement_constraints)?,
         scheduling: placement::scheduling(request.scheduling_strategy.as_deref())?
@@ -129,7 +130,7 @@ pub(super) fn describe(settings: &ServiceSettings, service: ecs::Service) -> ecs
         propagate_tags: Some(propagate_tags.to_owned()),
         // Terraform reports drift if this is missing.
         availability_zone_rebalancing: Some(switch_to_proto(rebalancing).to_owned()),
-        tags: tags_to_proto(&settings.tags),
+        tags: Tags::print(&settings.tags),
         placement_constraints: placement::constraints_to_proto(&settings.placement_constraints),
         scheduling_strategy: Some(scheduling.to_owned()),
         ..service
@@ -236,26 +237,6 @@ pub(super) fn network_to_proto(settings: &ServiceSettings) -> Option<ecs::Networ
             assign_public_ip: assign_public_ip.map(str::to_owned),
         }),
     })
-}
-
-/// Converts tags, dropping exact duplicates.
-pub(crate) fn tags(given: &[ecs::Tag]) -> Vec<(String, String)> {
-    let mut tags = Vec::with_capacity(given.len());
-    for tag in given.iter().cloned() {
-        let pair = (tag.key.unwrap_or_default(), tag.value.unwrap_or_default());
-        if !tags.contains(&pair) {
-            tags.push(pair);
-        }
-    }
-    tags
-}
-
-pub(crate) fn tags_to_proto(tags: &[(String, String)]) -> Vec<ecs::Tag> {
-    let tag = |(key, value): &(String, String)| ecs::Tag {
-        key: Some(key.clone()),
-        value: Some(value.clone()),
-    };
-    tags.iter().map(tag).collect()
 }
 
 fn switch(given: Option<&str>, field: &str) -> Result<Option<bool>, Rejection> {

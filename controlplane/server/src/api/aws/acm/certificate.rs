@@ -18,6 +18,7 @@ use roadstead_proto::acm::{
 
 use crate::api::Api;
 use crate::api::page::{PaginationParams, page};
+use crate::convert::tag::Tags;
 use crate::convert::{certificate as convert, name};
 use crate::error::ApiError;
 use crate::store::document;
@@ -34,9 +35,6 @@ pub(super) async fn import(
     let own = required(request.certificate.as_deref(), "certificate")?;
     let private_key = required(request.private_key.as_deref(), "privateKey")?;
     let chain = request.certificate_chain.unwrap_or_default();
-    let text = Option::unwrap_or_default;
-    let tags = request.tags.into_iter();
-    let tags: Vec<_> = tags.map(|tag| (text(tag.key), text(tag.value))).collect();
     for (field, bytes, max) in [
         ("certificate", own, MAX_CHAIN_BYTES),
         ("privateKey", private_key, MAX_KEY_BYTES),
@@ -72,13 +70,7 @@ pub(super) async fn import(
         certificate,
         replaces,
     }];
-    if !tags.is_empty() {
-        commands.push(Command::Tag {
-            resource: TaggedResource::Certificate(id.clone()),
-            added: tags,
-            removed: Vec::new(),
-        });
-    }
+    commands.extend(Tags::new(&request.tags).into_command(TaggedResource::Certificate(id.clone())));
     let state = api.write_all(commands).await?;
     Ok(ImportCertificateResponse {
         certificate_arn: Some(state.arns().certificate(&id)),

@@ -17,6 +17,7 @@ use serde_json::json;
 use crate::acme::client::{Client, RetryAfter};
 use crate::api::Api;
 use crate::convert::dns::{require, wildcard_name};
+use crate::convert::tag::Tags;
 use crate::convert::{given, name, within};
 use crate::error::ApiError;
 use crate::store::document;
@@ -131,18 +132,7 @@ pub(super) async fn request(
         replaces: false,
     };
     let mut commands = vec![import, place];
-    if !request.tags.is_empty() {
-        let added = request
-            .tags
-            .iter()
-            .map(|tag| (tag.key().to_owned(), tag.value().to_owned()))
-            .collect();
-        commands.push(Command::Tag {
-            resource: TaggedResource::Certificate(id),
-            added,
-            removed: Vec::new(),
-        });
-    }
+    commands.extend(Tags::new(&request.tags).into_command(TaggedResource::Certificate(id)));
     api.write_all(commands).await?;
     Ok(answer(&order))
 }

@@ -14,6 +14,7 @@ use crate::api::aws::ec2::stored::{self, Fields, stored_requests, with_settings}
 use crate::clock;
 use crate::convert::date;
 use crate::convert::dns::require;
+use crate::convert::tag::{TagChange, TagPairs};
 use crate::error::{ApiError, already_exists, not_found};
 use crate::store::document;
 
@@ -80,11 +81,17 @@ pub(super) fn apply(
             .settings
             .retain(|name, _| !LAUNCH_SOURCES.contains(&name.as_str()));
     }
+    let mut added = Vec::new();
     for tag in changes["Tags"].take().as_array().into_iter().flatten() {
         let text = |name: &str| tag[name].as_str().unwrap_or_default();
         let propagate = tag["PropagateAtLaunch"] == true || text("PropagateAtLaunch") == "true";
-        put_tag(group, text("Key"), text("Value"), propagate);
+        added.push(GroupTag {
+            key: text("Key").to_owned(),
+            value: text("Value").to_owned(),
+            propagate,
+        });
     }
+    put_tags(group, &added)?;
     changes[HOOKS.list] = changes["LifecycleHookSpecificationList"].take();
     changes["SkipZonalShiftValidation"].take();
     stored::update(&mut group.settings, changes);
@@ -98,13 +105,19 @@ pub(super) fn apply(
     Ok(())
 }
 
-fn put_tag(group: &mut AutoScalingGroup, key: &str, value: &str, propagate: bool) {
-    group.tags.retain(|old| old.key != key);
-    group.tags.push(GroupTag {
-        key: key.to_owned(),
-        value: value.to_owned(),
-        propagate,
-    });
+fn pairs(tags: &[GroupTag]) -> TagPairs {
+    let pair = |tag: &GroupTag| (tag.key.clone(), tag.value.clone());
+    tags.iter().map(pair).collect()
+}
+
+fn put_tags(group: &mut AutoScalingGroup, added: &[GroupTag]) -> Result<(), ApiError> {
+    // A group stores a flag with each tag, so the change of the pairs only checks the limits.
+    TagChange::add(pairs(added)).apply(&mut pairs(&group.tags))?;
+    group
+        .tags
+        .retain(|old| added.iter().all(|new| new.key != old.key));
+    group.tags.extend_from_slice(added);
+    Ok(())
 }
 
 pub(super) async fn create(api: &Api, request: GroupRequest) -> Result<Value, ApiError> {
@@ -180,8 +193,7 @@ pub(super) async fn describe(
     let groups = document::readable::<AutoScalingGroup>(&state).into_iter();
     let mut descriptions = Vec::new();
     for group in groups.filter(|group| names.is_empty() || names.contains(&group.name)) {
-        let pair = |tag: &GroupTag| (tag.key.clone(), tag.value.clone());
-        let tags = Vec::from_iter(group.tags.iter().map(pair));
+        let tags = pairs(&group.tags);
         if filter::fits(&request.filters, |name| filter::of_tags(&tags, name))? {
             descriptions.push(description(&state, group));
         }
@@ -274,32 +286,34 @@ pub(super) struct TagsRequest {
     tags: Vec<Tag>,
 }
 
+impl TagsRequest {
+    fn group_name(&self) -> Result<&str, ApiError> {
+        let name = self.tags.first().map_or("", |tag| &tag.resource_id);
+        require(
+            self.tags.iter().all(|tag| tag.resource_id == name),
+            "All tags of a request must be for one group.",
+        )?;
+        Ok(name)
+    }
+}
+
 pub(super) async fn add_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
-    change_tags(api, &request.tags, |group, tag| {
-        put_tag(group, &tag.key, &tag.value, tag.propagate_at_launch);
+    let added = Vec::from_iter(request.tags.iter().map(|tag| GroupTag {
+        key: tag.key.clone(),
+        value: tag.value.clone(),
+        propagate: tag.propagate_at_launch,
+    }));
+    change(api, request.group_name()?, &|_, group| {
+        put_tags(group, &added)
     })
     .await
 }
 
 pub(super) async fn remove_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
-    change_tags(api, &request.tags, |group, tag| {
-        group.tags.retain(|old| old.key != tag.key);
-    })
-    .await
-}
-
-async fn change_tags(
-    api: &Api,
-    tags: &[Tag],
-    apply: fn(&mut AutoScalingGroup, &Tag),
-) -> Result<Value, ApiError> {
-    let name = tags.first().map_or("", |tag| &tag.resource_id);
-    require(
-        tags.iter().all(|tag| tag.resource_id == name),
-        "All tags of a request must be for one group.",
-    )?;
-    change(api, name, &|_, group| {
-        tags.iter().for_each(|tag| apply(group, tag));
+    change(api, request.group_name()?, &|_, group| {
+        group
+            .tags
+            .retain(|old| request.tags.iter().all(|tag| tag.key != old.key));
         Ok(())
     })
     .await

@@ -10,7 +10,7 @@ use super::{
     new_resource, store, summary,
 };
 use crate::api::Api;
-use crate::convert::tag::Tag;
+use crate::convert::tag::Tags;
 use crate::error::{ApiError, in_use, not_found};
 use crate::store::document;
 
@@ -20,7 +20,7 @@ pub(super) struct CreateNamespaceRequest {
     name: String,
     description: Option<String>,
     creator_request_id: Option<String>,
-    tags: Vec<Tag>,
+    tags: Tags,
     /// Ignored: there is only one network.
     #[serde(rename = "Vpc")]
     _vpc: Option<String>,
@@ -57,7 +57,7 @@ async fn create(
     let namespace = Resource {
         description: request.description,
         creator_request_id: request.creator_request_id,
-        ..new_resource(kind, request.name, request.tags)?
+        ..new_resource(kind, request.name, &request.tags)?
     };
     Ok(Operation::of(
         "CREATE_NAMESPACE",

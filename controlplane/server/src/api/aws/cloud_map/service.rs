@@ -13,7 +13,7 @@ use super::{
     invalid, namespace, new_resource, store, summary,
 };
 use crate::api::Api;
-use crate::convert::tag::Tag;
+use crate::convert::tag::Tags;
 use crate::error::{ApiError, in_use, not_found};
 use crate::store::document;
 
@@ -26,7 +26,7 @@ pub(super) struct CreateServiceRequest {
     health_check_custom_config: Option<HealthCheckCustomConfig>,
     description: Option<String>,
     creator_request_id: Option<String>,
-    tags: Vec<Tag>,
+    tags: Tags,
     /// Ignored: the type is inferred from whether there are DNS records.
     #[serde(rename = "Type")]
     _type: Option<String>,
@@ -92,7 +92,7 @@ pub(super) async fn create(api: &Api, request: CreateServiceRequest) -> Result<V
     let service = Resource {
         description: request.description,
         creator_request_id: request.creator_request_id,
-        ..new_resource(kind, request.name, request.tags)?
+        ..new_resource(kind, request.name, &request.tags)?
     };
     let service = store(service, api, "ServiceAlreadyExists").await?;
     Ok(json!({"Service": describe(&state, &service)}))

@@ -12,7 +12,7 @@ use super::prepare::{self, StackRequest};
 use super::{binding, describe, operation, runner, storage, validation};
 use crate::api::Api;
 use crate::api::aws::Nothing;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, already_exists, fault, limit_exceeded};
 use crate::store::document::{self, removal, replacement};
 use crate::{clock, id};
 
@@ -36,7 +36,7 @@ pub(super) async fn create(api: &Api, request: StackRequest) -> Result<Value, Ap
         }
         // An executed change set is kept only for clients that describe it afterwards.
         Some(other) if !is_empty(other) && stack.operation.change_set.as_ref() != Some(name) => {
-            return Err(fault(
+            return Err(already_exists(
                 "AlreadyExistsException",
                 format!("ChangeSet [{name}] already exists"),
             ));
@@ -44,7 +44,7 @@ pub(super) async fn create(api: &Api, request: StackRequest) -> Result<Value, Ap
         None if others.len() >= MAX_CHANGE_SETS => {
             let empty = others.iter().filter(|other| is_empty(other));
             let oldest = empty.min_by_key(|other| other.created_at).ok_or_else(|| {
-                fault(
+                limit_exceeded(
                     "LimitExceededException",
                     format!("A stack has at most {MAX_CHANGE_SETS} change sets. Delete one first."),
                 )
@@ -161,7 +161,10 @@ pub(super) fn find(
             "ChangeSetNotFound",
             format!("ChangeSet [{reference:.300}] does not exist"),
         );
-        fault.with_status(http::StatusCode::NOT_FOUND).into()
+        fault
+            .with_kind(roadstead_wire::ErrorKind::NotFound)
+            .with_status(http::StatusCode::NOT_FOUND)
+            .into()
     })
 }
 

@@ -17,7 +17,7 @@ use super::{invalid, storage, validation};
 use crate::api::Api;
 use crate::api::aws::Nothing;
 use crate::clock;
-use crate::error::{ApiError, fault};
+use crate::error::{ApiError, already_exists, fault};
 use crate::store::document::removal;
 
 const USER_INITIATED: &str = "User Initiated";
@@ -131,7 +131,7 @@ pub(super) async fn create(api: &Api, request: StackRequest) -> Result<Value, Ap
         Some(stack) if is_repeated(&stack, request.client_request_token.as_deref()) => {
             Ok(started(&stack))
         }
-        Some(stack) => Err(fault(
+        Some(stack) => Err(already_exists(
             "AlreadyExistsException",
             format!("Stack [{}] already exists", stack.name),
         )),

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use roadstead_core::ClusterState;
 use roadstead_core::state::author::Author;
 use roadstead_core::state::document::readable;
 use roadstead_core::state::document::stack::{OnFailure, Operation, Stack, Status};
 use roadstead_core::state::principal::Principal;
-use roadstead_core::{ClusterState, Rejection};
 use roadstead_stack::definition::{self, Definition, EXPORT_PREFIX};
 use roadstead_stack::graph::Graph;
 use roadstead_stack::limits::MAX_NESTING;
@@ -20,10 +20,10 @@ use crate::access::infrastructure;
 use crate::api::Api;
 use crate::api::aws::ec2::zone;
 use crate::api::aws::staging;
-use crate::error::{ApiError, DENIED, fault};
+use crate::convert::tag::Tags;
+use crate::error::{ApiError, denied, fault};
 use crate::{clock, id};
 
-const MAX_TAGS: usize = 50;
 const MAX_TOKEN_BYTES: usize = 128;
 
 /// The request of `CreateStack`, `UpdateStack` and `CreateChangeSet`.
@@ -195,9 +195,10 @@ pub(super) fn authorize(
             &role_arn,
             &stack.id,
         );
-        let principal = Principal::Session(session.map_err(|reason| {
-            fault(DENIED, format!("The stack cannot use its role: {reason}."))
-        })?);
+        let principal = Principal::Session(
+            session
+                .map_err(|reason| denied(format!("The stack cannot use its role: {reason}.")))?,
+        );
         stack.author = Author {
             name: principal.arn(state),
             principal,
@@ -387,13 +388,6 @@ fn tags(list: &Value) -> Result<BTreeMap<String, String>, ApiError> {
         (text("Key"), text("Value"))
     });
     let tags = BTreeMap::from_iter(pairs);
-
-    if tags.len() > MAX_TAGS
-        || tags
-            .iter()
-            .any(|(key, value)| !(1..=128).contains(&key.len()) || value.len() > 256)
-    {
-        return Err(Rejection::validation(format!("A stack has at most {MAX_TAGS} tags, with keys of 1 to 128 bytes and values of up to 256.")).into());
-    }
+    Tags::new(&tags).checked()?;
     Ok(tags)
 }

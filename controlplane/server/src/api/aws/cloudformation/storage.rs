@@ -20,9 +20,9 @@ use roadstead_stack::resource::Resource;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::{invalid, validation};
+use super::invalid;
 use crate::api::Api;
-use crate::error::ApiError;
+use crate::error::{ApiError, not_found};
 use crate::id;
 use crate::store::document::{find, removal, replacement};
 
@@ -77,8 +77,12 @@ fn unreadable() -> ApiError {
 }
 
 pub(super) fn existing(state: &ClusterState, name: &str) -> Result<Stack, ApiError> {
-    lookup::stack(state, name)?
-        .ok_or_else(|| validation(format!("Stack with id {name:.300} does not exist")))
+    lookup::stack(state, name)?.ok_or_else(|| {
+        not_found(
+            "ValidationError",
+            format!("Stack with id {name:.300} does not exist"),
+        )
+    })
 }
 
 pub(super) fn place(state: &ClusterState, stack: &Stack) -> Place {

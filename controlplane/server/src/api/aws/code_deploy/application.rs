@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 
 use super::{check_name, group, require};
 use crate::api::Api;
-use crate::convert::tag::{self, Tag};
+use crate::api::aws::tags::{Tagged, tag_handlers};
+use crate::convert::tag::{Tag, Tags};
 use crate::error::{ApiError, already_exists, fault, not_found};
 use crate::store::document;
 
@@ -26,7 +27,7 @@ pub(super) fn find(state: &ClusterState, name: &str) -> Result<CodeDeployApplica
 pub(super) struct ApplicationRequest {
     application_name: String,
     compute_platform: String,
-    tags: Vec<Tag>,
+    tags: Tags,
 }
 
 pub(super) async fn create(api: &Api, request: ApplicationRequest) -> Result<Value, ApiError> {
@@ -43,7 +44,7 @@ pub(super) async fn create(api: &Api, request: ApplicationRequest) -> Result<Val
         )),
         None => Ok(Some(CodeDeployApplication {
             name: name.clone(),
-            tags: tag::pairs(request.tags.clone()),
+            tags: request.tags.checked()?,
         })),
     })
     .await?;
@@ -71,74 +72,33 @@ pub(super) async fn delete(api: &Api, request: ApplicationRequest) -> Result<Val
     Ok(json!({}))
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub(super) struct TagsRequest {
-    resource_arn: String,
-    tags: Vec<Tag>,
-    tag_keys: Vec<String>,
-}
+tag_handlers!(
+    tagged,
+    "ResourceArn",
+    Vec<Tag>,
+    |_, tags| json!({"Tags": tags})
+);
 
-enum Tagged<'a> {
-    Application(&'a str),
-    Group(&'a str),
-}
-
-fn parse_arn(arn: &str) -> Result<Tagged<'_>, ApiError> {
-    match arn
-        .splitn(6, ':')
-        .nth(5)
-        .and_then(|resource| resource.split_once(':'))
-    {
-        Some(("application", name)) => Ok(Tagged::Application(name)),
-        Some(("deploymentgroup", key)) => Ok(Tagged::Group(key)),
+fn tagged(state: &ClusterState, arn: &str) -> Result<Tagged, ApiError> {
+    let resource = arn.splitn(6, ':').nth(5).unwrap_or_default();
+    match resource.split_once(':') {
+        Some(("application", name)) => {
+            let application = find(state, name)?;
+            Ok(Tagged::document(
+                name.to_owned(),
+                application,
+                |application| &mut application.tags,
+            ))
+        }
+        Some(("deploymentgroup", key)) => {
+            let group = group::find(state, key)?;
+            Ok(Tagged::document(key.to_owned(), group, |group| {
+                &mut group.tags
+            }))
+        }
         _ => Err(fault(
             "InvalidArnException",
             "ResourceArn must name an application or a deployment group.",
         )),
     }
-}
-
-pub(super) async fn list_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
-    let state = api.read().await?;
-    let tags = match parse_arn(&request.resource_arn)? {
-        Tagged::Application(name) => find(&state, name)?.tags,
-        Tagged::Group(key) => group::find(&state, key)?.tags,
-    };
-    Ok(json!({"Tags": tag::told(&tags)}))
-}
-
-pub(super) async fn add_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
-    change_tags(api, &request.resource_arn, &tag::pairs(request.tags), &[]).await
-}
-
-pub(super) async fn remove_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
-    change_tags(api, &request.resource_arn, &[], &request.tag_keys).await
-}
-
-async fn change_tags(
-    api: &Api,
-    arn: &str,
-    added: &[(String, String)],
-    removed: &[String],
-) -> Result<Value, ApiError> {
-    match parse_arn(arn)? {
-        Tagged::Application(name) => {
-            document::change(api, name, |state, _| {
-                let mut application = find(state, name)?;
-                tag::change(&mut application.tags, added.to_vec(), removed);
-                Ok(Some(application))
-            })
-            .await?
-        }
-        Tagged::Group(key) => {
-            document::change(api, key, |state, _| {
-                let mut group = group::find(state, key)?;
-                tag::change(&mut group.tags, added.to_vec(), removed);
-                Ok(Some(group))
-            })
-            .await?
-        }
-    };
-    Ok(json!({}))
 }

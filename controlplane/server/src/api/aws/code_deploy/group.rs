@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 use super::settings::{ALL_AT_ONCE, DeploymentGroupRequest};
 use super::{application, check_name, invalid};
 use crate::api::Api;
-use crate::convert::tag;
 use crate::error::{ApiError, already_exists, not_found};
 use crate::store::document;
 
@@ -61,7 +60,7 @@ pub(super) async fn create(api: &Api, request: DeploymentGroupRequest) -> Result
             settings: [("deploymentConfigName".to_owned(), ALL_AT_ONCE.into())]
                 .into_iter()
                 .collect(),
-            tags: tag::pairs(request.tags.clone()),
+            tags: request.tags.checked()?,
         };
         merged(state, group, &request).map(Some)
     })

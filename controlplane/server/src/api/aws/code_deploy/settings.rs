@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::{invalid, require};
 use crate::convert::name;
-use crate::convert::tag::Tag;
+use crate::convert::tag::Tags;
 use crate::error::{ApiError, not_found};
 
 pub(super) const ALL_AT_ONCE: &str = "CodeDeployDefault.ECSAllAtOnce";
@@ -25,7 +25,7 @@ pub(super) struct DeploymentGroupRequest {
     #[serde(skip_serializing)]
     current_deployment_group_name: Option<String>,
     #[serde(skip_serializing)]
-    pub(super) tags: Vec<Tag>,
+    pub(super) tags: Tags,
     pub(super) deployment_config_name: Option<String>,
     pub(super) auto_rollback_configuration: Option<AutoRollback>,
     service_role_arn: Option<String>,

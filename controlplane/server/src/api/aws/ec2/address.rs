@@ -63,7 +63,7 @@ pub(super) async fn allocate(
     let [.., high, low] = id::below(1 << 16).to_be_bytes();
     let mut elastic = ElasticIp {
         id: id::ec2("eipalloc", None),
-        tags: tag::initial(request.tag_specification),
+        tags: tag::initial(request.tag_specification)?,
         address: Ipv4Addr::new(198, 18, high, low),
         settings: Settings::new(),
     };

@@ -80,7 +80,7 @@ pub(super) async fn create(
 
     let set = DhcpOptions {
         id: id::ec2("dopt", None),
-        tags: tag::initial(request.tag_specification),
+        tags: tag::initial(request.tag_specification)?,
         options: options
             .into_iter()
             .map(|option| (option.key, option.value))

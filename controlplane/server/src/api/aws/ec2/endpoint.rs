@@ -103,7 +103,7 @@ pub(super) async fn create(
     }
     let mut endpoint = VpcEndpoint {
         id: id::ec2("vpce", request.client_token.as_deref()),
-        tags: tag::initial(request.tag_specification),
+        tags: tag::initial(request.tag_specification)?,
         vpc: resource::find::<Vpc>(&state, &request.vpc_id)?.id,
         service: request.service_name,
         endpoint_type: request

@@ -82,7 +82,7 @@ pub(super) async fn create(api: &Api, request: CreateFlowLogsRequest) -> Result<
     let tag_fields = request.tag_field_specification.into_iter();
     let log = FlowLog {
         id: id::ec2("fl", request.client_token.as_deref()),
-        tags: tag::initial(request.tag_specification),
+        tags: tag::initial(request.tag_specification)?,
         resource,
         settings: json!({
             "trafficType": request.traffic_type,

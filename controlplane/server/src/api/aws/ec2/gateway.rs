@@ -52,7 +52,7 @@ pub(super) async fn create_internet(
 ) -> Result<Value, ApiError> {
     let gateway = InternetGateway {
         id: id::ec2("igw", None),
-        tags: tag::initial(request.tag_specification),
+        tags: tag::initial(request.tag_specification)?,
         vpc: None,
     };
     Ok(json!({"internetGateway": resource::create(api, gateway).await?}))
@@ -128,7 +128,7 @@ pub(super) async fn create_egress_only(
     let gateway = EgressOnlyGateway {
         id: id::ec2("eigw", request.client_token.as_deref()),
         vpc: resource::find::<Vpc>(&*api.read().await?, &request.vpc_id)?.id,
-        tags: tag::initial(request.tag_specification),
+        tags: tag::initial(request.tag_specification)?,
     };
     Ok(json!({"egressOnlyInternetGateway": resource::create(api, gateway).await?}))
 }

@@ -71,7 +71,7 @@ pub(super) async fn import(api: &Api, request: ImportKeyPairRequest) -> Result<V
     })?;
     let key = KeyPair {
         id: id_for(&request.key_name),
-        tags: tag::initial(request.tag_specification),
+        tags: tag::initial(request.tag_specification)?,
         name: request.key_name,
         public_key,
         fingerprint,

@@ -170,7 +170,7 @@ pub(super) async fn create(api: &Api, mut request: TemplateRequest) -> Result<Va
         ..LaunchTemplate::default()
     };
     request.add_version(&mut template)?;
-    template.tags = tag::initial(std::mem::take(&mut request.tag_specification));
+    template.tags = tag::initial(std::mem::take(&mut request.tag_specification))?;
     let state = document::change(api, &template.id, |_, stored| match stored {
         Some(stored) if request.own_version(&stored).is_some() => Ok(Some(stored)),
         Some(_) => Err(already_exists(

@@ -104,7 +104,7 @@ pub(super) async fn create(api: &Api, request: CreateNatGatewayRequest) -> Resul
     resource::describe::<ElasticIp>(&state, request.allocation_id.as_slice(), &[])?;
     let mut gateway = NatGateway {
         id: id::ec2("nat", request.client_token.as_deref()),
-        tags: tag::initial(request.tag_specification),
+        tags: tag::initial(request.tag_specification)?,
         vpc,
         subnet: request.subnet_id,
         elastic_ip: request.allocation_id,

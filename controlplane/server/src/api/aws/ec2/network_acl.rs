@@ -132,7 +132,7 @@ pub(super) async fn create(api: &Api, request: CreateInVpcRequest) -> Result<Val
     let acl = NetworkAcl {
         id: id::ec2("acl", request.client_token.as_deref()),
         vpc: resource::find::<Vpc>(&state, &request.vpc_id)?.id,
-        tags: tag::initial(request.tag_specification),
+        tags: tag::initial(request.tag_specification)?,
         entries: Vec::new(),
     };
     Ok(json!({"networkAcl": resource::create(api, acl).await?}))

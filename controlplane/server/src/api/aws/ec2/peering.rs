@@ -112,7 +112,7 @@ pub(super) async fn create(api: &Api, request: CreatePeeringRequest) -> Result<V
     };
     let connection = PeeringConnection {
         id: id::ec2("pcx", None),
-        tags: tag::initial(request.tag_specification),
+        tags: tag::initial(request.tag_specification)?,
         requester: side(requester),
         accepter: side(accepter),
         is_accepted: false,

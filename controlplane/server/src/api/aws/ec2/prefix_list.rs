@@ -118,7 +118,7 @@ pub(super) async fn create(api: &Api, request: CreatePrefixListRequest) -> Resul
 
     let mut list = PrefixList {
         id: id::ec2("pl", request.client_token.as_deref()),
-        tags: tag::initial(request.tag_specification),
+        tags: tag::initial(request.tag_specification)?,
         name: request.prefix_list_name,
         is_ipv6,
         max_entries: request.max_entries,

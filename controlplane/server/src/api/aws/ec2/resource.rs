@@ -5,13 +5,14 @@ use std::str::FromStr;
 
 use roadstead_core::ClusterState;
 use roadstead_core::arn::name_id;
-use roadstead_core::state::document::Tags;
+use roadstead_proto::ecs;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::filter::{self, Filter, FilterPaths};
 use super::not_found;
 use crate::api::Api;
+use crate::convert::tag::{TagPairs, Tags};
 use crate::error::{ApiError, fault, in_use};
 use crate::store::document::{self, Document};
 
@@ -31,7 +32,7 @@ pub(in crate::api) trait Resource: Document + Identified + Clone + Sync {
 
 pub(in crate::api) trait Identified {
     fn id(&self) -> &str;
-    fn tags(&mut self) -> &mut Tags;
+    fn tags(&mut self) -> &mut TagPairs;
 }
 
 /// The state, and lookups that the descriptions in one response share.
@@ -52,13 +53,10 @@ impl<'a> Context<'a> {
 
     fn describe<T: Resource>(&self, mut resource: T) -> Value {
         let mut fields = resource.fields(self);
-        let tags = resource
-            .tags()
-            .iter()
-            .map(|(key, value)| json!({"key": key, "value": value}));
-        let tags = Vec::from_iter(tags);
+        // EC2 writes `key` and `value`, as ECS does.
+        let tags: Vec<ecs::Tag> = Tags::print(resource.tags());
         if !tags.is_empty() {
-            fields["tagSet"] = tags.into();
+            fields["tagSet"] = json!(tags);
         }
         fields
     }

@@ -127,7 +127,7 @@ pub(super) async fn create(api: &Api, request: CreateInVpcRequest) -> Result<Val
     let table = RouteTable {
         id: id::ec2("rtb", request.client_token.as_deref()),
         vpc: resource::find::<Vpc>(&*api.read().await?, &request.vpc_id)?.id,
-        tags: tag::initial(request.tag_specification),
+        tags: tag::initial(request.tag_specification)?,
         ..RouteTable::default()
     };
     Ok(json!({"routeTable": resource::create(api, table).await?}))

@@ -10,6 +10,7 @@ use roadstead_core::state::document::security_group::{
 };
 use roadstead_core::state::document::vpc::{Vpc, default_vpc_id};
 use roadstead_core::state::service::ServiceStatus;
+use roadstead_proto::ecs;
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +18,7 @@ use super::filter::{Filter, fits, of_tags};
 use super::tag::{Edit, TagSpecification};
 use super::{not_found, required, resource};
 use crate::api::Api;
+use crate::convert::tag::Tags;
 use crate::error::{ApiError, already_exists, in_use};
 use crate::id;
 use crate::store::document;
@@ -64,10 +66,7 @@ async fn change(
 }
 
 pub(super) async fn tag(api: &Api, id: &str, edit: Edit<'_>) -> Result<(), ApiError> {
-    let tagged = change(api, id, |group| {
-        edit(&mut group.tags);
-        Ok(())
-    });
+    let tagged = change(api, id, |group| Ok(edit(&mut group.tags)?));
     tagged.await.map(drop)
 }
 
@@ -85,22 +84,7 @@ pub(super) struct CreateSecurityGroupRequest {
 pub(super) struct CreateSecurityGroupResponse {
     group_id: String,
     security_group_arn: String,
-    tag_set: Vec<TagItem>,
-}
-
-/// A tag in a response. EC2's XML element names start with a lowercase letter.
-#[derive(Debug, Serialize)]
-struct TagItem {
-    key: String,
-    value: String,
-}
-
-fn items(tags: &[(String, String)]) -> Vec<TagItem> {
-    let item = |(key, value): &(String, String)| TagItem {
-        key: key.clone(),
-        value: value.clone(),
-    };
-    tags.iter().map(item).collect()
+    tag_set: Vec<ecs::Tag>,
 }
 
 pub(super) async fn create(
@@ -110,7 +94,7 @@ pub(super) async fn create(
     required(&request.group_name, "GroupName")?;
     required(&request.group_description, "GroupDescription")?;
     let id = id::security_group();
-    let tags = super::tag::initial(request.tag_specification);
+    let tags = super::tag::initial(request.tag_specification)?;
     let (name, vpc) = (request.group_name, request.vpc_id);
     let state = document::change(api, &id, |state, _| {
         let default = default_vpc_id(state);
@@ -136,7 +120,7 @@ pub(super) async fn create(
     Ok(CreateSecurityGroupResponse {
         security_group_arn: state.await?.arns().of("ec2", &arn),
         group_id: id,
-        tag_set: items(&tags),
+        tag_set: Tags::print(&tags),
     })
 }
 
@@ -159,7 +143,7 @@ struct DescribedGroup {
     security_group_arn: String,
     owner_id: String,
     vpc_id: String,
-    tag_set: Vec<TagItem>,
+    tag_set: Vec<ecs::Tag>,
     ip_permissions: Vec<permission::PermissionDescription>,
     ip_permissions_egress: Vec<permission::PermissionDescription>,
 }
@@ -212,7 +196,7 @@ pub(super) async fn describe(
             security_group_arn: state.arns().of("ec2", &arn),
             owner_id: account.clone(),
             vpc_id: vpc.clone(),
-            tag_set: items(&group.tags),
+            tag_set: Tags::print(&group.tags),
             ip_permissions: permissions(&group.rules, false, account),
             ip_permissions_egress: permissions(&group.rules, true, account),
             group_id: group.id,

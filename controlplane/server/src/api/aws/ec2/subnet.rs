@@ -138,7 +138,7 @@ pub(super) async fn create(api: &Api, request: CreateSubnetRequest) -> Result<Va
             request.availability_zone_id.as_deref(),
         )?
         .unwrap_or_else(|| format!("{}a", state.identity.region)),
-        tags: tag::initial(request.tag_specification),
+        tags: tag::initial(request.tag_specification)?,
         vpc: request.vpc_id,
         range: vpc::sized_range(&request.cidr_block, "InvalidSubnet.Range")?,
         ipv6_range: request

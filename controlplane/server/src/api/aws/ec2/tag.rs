@@ -1,13 +1,12 @@
 //! Tags of EC2 resources.
 
-use roadstead_core::ClusterState;
-use roadstead_core::state::document::Tags;
 use roadstead_core::state::document::compute::{KeyPair, LaunchTemplate};
 use roadstead_core::state::document::security_group::SecurityGroup;
 use roadstead_core::state::document::vpc::{
     DhcpOptions, EgressOnlyGateway, ElasticIp, FlowLog, InternetGateway, NatGateway, NetworkAcl,
     PeeringConnection, PrefixList, RouteTable, Subnet, Vpc, VpcEndpoint,
 };
+use roadstead_core::{ClusterState, Rejection};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -15,7 +14,7 @@ use super::filter::{self, Filter};
 use super::resource::{self, Identified};
 use super::security_group::{self, rule};
 use crate::api::Api;
-use crate::convert::tag::{self, Tag, pairs};
+use crate::convert::tag::{Tag, TagPairs, Tags};
 use crate::error::{ApiError, fault};
 use crate::store::document;
 
@@ -28,11 +27,11 @@ pub(super) struct TagSpecification {
 }
 
 /// Returns the tags of a `Create` request.
-pub(super) fn initial(specifications: Vec<TagSpecification>) -> Tags {
-    specifications
+pub(super) fn initial(specifications: Vec<TagSpecification>) -> Result<TagPairs, Rejection> {
+    let tags = specifications
         .into_iter()
-        .flat_map(|specification| pairs(specification.tag))
-        .collect()
+        .flat_map(|specification| specification.tag);
+    Tags::from(Vec::from_iter(tags)).checked()
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -49,9 +48,8 @@ pub(super) struct Done {
 }
 
 pub(super) async fn create(api: &Api, request: CreateTagsRequest) -> Result<Done, ApiError> {
-    let added = pairs(request.tag);
-    let add = |tags: &mut Tags| tag::change(tags, added.clone(), &[]);
-    change(api, &request.resource_id, &add).await
+    let addition = Tags::new(&request.tag).into_change();
+    change(api, &request.resource_id, &|tags| addition.apply(tags)).await
 }
 
 pub(super) type DeleteTagsRequest = CreateTagsRequest;
@@ -62,7 +60,11 @@ pub(super) async fn delete(api: &Api, request: DeleteTagsRequest) -> Result<Done
         let matches = |tag: &Tag| tag.key == *key && (tag.value.is_empty() || tag.value == *value);
         !request.tag.is_empty() && !request.tag.iter().any(matches)
     };
-    change(api, &request.resource_id, &|tags| tags.retain(stays)).await
+    let remove = |tags: &mut TagPairs| -> Result<(), Rejection> {
+        tags.retain(stays);
+        Ok(())
+    };
+    change(api, &request.resource_id, &remove).await
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -102,7 +104,7 @@ pub(super) async fn describe(api: &Api, request: DescribeTagsRequest) -> Result<
     Ok(json!({"tagSet": entries}))
 }
 
-pub(super) type Edit<'a> = &'a (dyn Fn(&mut Tags) + Sync);
+pub(super) type Edit<'a> = &'a (dyn Fn(&mut TagPairs) -> Result<(), Rejection> + Sync);
 
 async fn change(api: &Api, resources: &[String], edit: Edit<'_>) -> Result<Done, ApiError> {
     if let Some(id) = resources.iter().find(|id| !PREFIXES.contains(&prefix(id))) {
@@ -128,13 +130,13 @@ macro_rules! tagged {
                 &self.id
             }
 
-            fn tags(&mut self) -> &mut Tags {
+            fn tags(&mut self) -> &mut TagPairs {
                 &mut self.tags
             }
         })+
 
         /// Returns the type, ID and tags of each resource.
-        fn all(state: &ClusterState) -> Vec<(&'static str, String, Tags)> {
+        fn all(state: &ClusterState) -> Vec<(&'static str, String, TagPairs)> {
             let mut all = Vec::new();
             $(for resource in document::readable::<$type>(state) {
                 all.push(($name, resource.id, resource.tags));
@@ -143,12 +145,8 @@ macro_rules! tagged {
         }
 
         async fn change_one(api: &Api, id: &str, edit: Edit<'_>) -> Result<(), ApiError> {
-            let update = |tags: &mut Tags| {
-                edit(tags);
-                Ok(())
-            };
             match prefix(id) {
-                $($prefix => resource::change::<$type>(api, id, &|_, found| update(&mut found.tags)).await.map(drop),)+
+                $($prefix => resource::change::<$type>(api, id, &|_, found| Ok(edit(&mut found.tags)?)).await.map(drop),)+
                 "sgr" => rule::tag(api, id, edit).await,
                 _ => security_group::tag(api, id, edit).await,
             }

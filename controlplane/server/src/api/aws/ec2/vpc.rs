@@ -136,7 +136,7 @@ pub(super) async fn create(api: &Api, request: CreateVpcRequest) -> Result<Value
     }
     let vpc = Vpc {
         id: id::ec2("vpc", None),
-        tags: tag::initial(request.tag_specification),
+        tags: tag::initial(request.tag_specification)?,
         range: sized_range(&request.cidr_block, "InvalidVpc.Range")?,
         ipv6_range: request.amazon_provided_ipv6_cidr_block.then(new_ipv6_range),
         dns_support: true,

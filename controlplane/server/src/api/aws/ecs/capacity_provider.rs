@@ -13,9 +13,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub(in crate::api) use self::association::set_default_strategy;
+use crate::api::aws::tags::Tagged;
 use crate::api::{Api, missing, operations};
-use crate::convert::service::settings as convert;
-use crate::convert::{given, name, tag};
+use crate::convert::tag::Tags;
+use crate::convert::{given, name};
 use crate::error::{ApiError, already_exists, fault, in_use, not_found};
 use crate::store::document;
 
@@ -79,7 +80,7 @@ fn told(api: &Api, provider: CapacityProvider) -> CapacityProviderDescription {
         managed_instances_provider: provider.managed_instances,
         cluster: provider.cluster,
         r#type: kind.unwrap_or("EC2_AUTOSCALING"),
-        tags: convert::tags_to_proto(&provider.tags),
+        tags: Tags::print(&provider.tags),
     }
 }
 
@@ -136,25 +137,11 @@ fn check_managed_instances(provider: &CapacityProvider, has_group: bool) -> Resu
     Err(Rejection::invalid(text))
 }
 
-/// Returns the tags of a provider.
-pub(super) fn tags(state: &ClusterState, name: &str) -> Result<Vec<(String, String)>, ApiError> {
-    let provider = document::find::<CapacityProvider>(state, name)?;
-    Ok(provider.ok_or_else(|| unknown(name))?.tags)
-}
-
-/// Adds and removes a provider's tags.
-pub(super) async fn change_tags(
-    api: &Api,
-    name: &str,
-    added: &[(String, String)],
-    removed: &[String],
-) -> Result<(), ApiError> {
-    let changed = document::change(api, name, |_, known: Option<CapacityProvider>| {
-        let mut provider = known.ok_or_else(|| unknown(name))?;
-        tag::change(&mut provider.tags, added.to_vec(), removed);
-        Ok(Some(provider))
-    });
-    changed.await.map(drop)
+pub(super) fn tagged(state: &ClusterState, name: &str) -> Result<Tagged, ApiError> {
+    let provider = document::find::<CapacityProvider>(state, name)?.ok_or_else(|| unknown(name))?;
+    Ok(Tagged::document(name.to_owned(), provider, |provider| {
+        &mut provider.tags
+    }))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -185,7 +172,7 @@ async fn create(
     let provider = CapacityProvider {
         name: name.to_owned(),
         group: request.auto_scaling_group_provider.unwrap_or_default(),
-        tags: convert::tags(&request.tags),
+        tags: Tags::new(&request.tags).checked()?,
         cluster: request.cluster.map(|text| name::cluster(Some(&text))),
         managed_instances: request.managed_instances_provider,
     };

@@ -18,6 +18,7 @@ use crate::api::aws::cloud_map;
 use crate::api::page::{PaginationParams, page};
 use crate::api::{Api, missing};
 use crate::convert::service::settings as convert;
+use crate::convert::tag::Tags;
 use crate::convert::{count, name, within};
 use crate::error::{ApiError, in_use};
 use crate::store::document;
@@ -30,7 +31,8 @@ pub(super) async fn create(
     let mut commands = vec![Command::CreateCluster {
         cluster: name.clone(),
     }];
-    let (settings, tags) = (settings(request.settings), convert::tags(&request.tags));
+    let settings = settings(request.settings);
+    let tags = Tags::new(&request.tags).into_pairs();
     let state = api.read().await?;
     // An existing cluster is left unchanged.
     let is_new = state.active_cluster(&name).is_err();
@@ -231,7 +233,7 @@ pub(super) fn found(
         described.statistics = statistics(state, name);
     }
     if include.contains(&"TAGS") {
-        described.tags = convert::tags_to_proto(&cluster.tags);
+        described.tags = Tags::print(&cluster.tags);
     }
     if include.contains(&"SETTINGS") {
         let setting = |name: &str, value: &str| ClusterSetting {

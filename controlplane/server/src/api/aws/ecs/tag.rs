@@ -1,119 +1,48 @@
-//! Tagging of ECS resources by ARN. These operations have no gRPC clients, so their messages are defined here.
+//! Tagging of ECS resources by ARN.
 
 use roadstead_core::id::{
     ClusterName, ContainerInstanceId, ServiceId, ServiceName, TaskDefinitionId,
 };
 use roadstead_core::state::document::project::express;
 use roadstead_core::state::tagged::TaggedResource;
-use roadstead_core::{ClusterState, Command, Rejection, arn};
-use serde::{Deserialize, Serialize};
+use roadstead_core::{ClusterState, Rejection, arn};
+use roadstead_proto::ecs;
+use serde_json::json;
 
 use super::capacity_provider;
-use crate::api::aws::{Nothing, daemon};
-use crate::api::{Api, operations};
-use crate::convert::{given, name};
+use crate::api::aws::daemon;
+use crate::api::aws::tags::{Tagged, tag_handlers};
+use crate::api::operations;
+use crate::convert::name;
 use crate::error::ApiError;
 
 operations! {
     [aws(Ecs)] {
-        TagResource: tag, write(InCluster(Operator)).on(&[on::ecs::arn]);
-        UntagResource: untag, write(InCluster(Operator)).on(&[on::ecs::arn]).in_cluster();
-        ListTagsForResource: list, read(InCluster(Viewer)).on(&[on::ecs::arn]);
+        TagResource: add_tags, write(InCluster(Operator)).on(&[on::ecs::arn]);
+        UntagResource: remove_tags, write(InCluster(Operator)).on(&[on::ecs::arn]).in_cluster();
+        ListTagsForResource: list_tags, read(InCluster(Viewer)).on(&[on::ecs::arn]);
     }
 }
 
-#[derive(Debug, Default, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-struct Tag {
-    key: String,
-    value: String,
-}
+tag_handlers!(
+    tagged,
+    "resourceArn",
+    Vec<ecs::Tag>,
+    |_, tags| json!({"tags": tags})
+);
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-struct TagResourceRequest {
-    resource_arn: Option<String>,
-    tags: Vec<Tag>,
-}
-
-async fn tag(api: &Api, request: TagResourceRequest) -> Result<Nothing, ApiError> {
-    let tags = request.tags.into_iter().map(|tag| (tag.key, tag.value));
-    change(api, request.resource_arn, tags.collect(), Vec::new()).await
-}
-
-async fn change(
-    api: &Api,
-    arn: Option<String>,
-    added: Vec<(String, String)>,
-    removed: Vec<String>,
-) -> Result<Nothing, ApiError> {
-    let arn = arn.as_deref();
-    if let Some(name) = provider(arn) {
-        capacity_provider::change_tags(api, name, &added, &removed).await?;
-        return Ok(Nothing {});
+fn tagged(state: &ClusterState, arn: &str) -> Result<Tagged, ApiError> {
+    if let Some(["capacity-provider", name]) = arn::resource(arn).as_deref() {
+        return capacity_provider::tagged(state, name);
     }
-    let command = Command::Tag {
-        resource: resource(&*api.read().await?, arn)?,
-        added,
-        removed,
-    };
-    api.write(command).await?;
-    Ok(Nothing {})
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-struct UntagResourceRequest {
-    resource_arn: Option<String>,
-    tag_keys: Vec<String>,
-}
-
-async fn untag(api: &Api, request: UntagResourceRequest) -> Result<Nothing, ApiError> {
-    change(api, request.resource_arn, Vec::new(), request.tag_keys).await
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-struct ListTagsForResourceRequest {
-    resource_arn: Option<String>,
-}
-
-#[derive(Debug, Serialize)]
-struct ListTagsForResourceResponse {
-    tags: Vec<Tag>,
-}
-
-async fn list(
-    api: &Api,
-    request: ListTagsForResourceRequest,
-) -> Result<ListTagsForResourceResponse, ApiError> {
-    let state = api.read().await?;
-    let arn = request.resource_arn.as_deref();
-    let tags = match provider(arn) {
-        Some(name) => capacity_provider::tags(&state, name)?,
-        None => state.tags(&resource(&state, arn)?)?.to_vec(),
-    };
-    let hidden = arn
-        .and_then(name::service_arn)
-        .map(|id| express::marker(&id));
-    let tags = tags.into_iter().filter(|tag| Some(tag) != hidden.as_ref());
-    let tags = tags.map(|(key, value)| Tag { key, value });
-    Ok(ListTagsForResourceResponse {
-        tags: tags.collect(),
-    })
-}
-
-/// Returns the provider name if the ARN is a capacity provider's. A provider's tags are stored in its document.
-fn provider(arn: Option<&str>) -> Option<&str> {
-    match arn::resource(arn?)?.as_slice() {
-        ["capacity-provider", name] => Some(*name),
-        _ => None,
-    }
+    let mut tagged = Tagged::resource(state, resource(state, arn)?)?;
+    let hidden = name::service_arn(arn).map(|id| express::marker(&id));
+    tagged.tags.retain(|tag| Some(tag) != hidden.as_ref());
+    Ok(tagged)
 }
 
 /// Resolves the ARN of a taggable resource.
-fn resource(state: &ClusterState, arn: Option<&str>) -> Result<TaggedResource, Rejection> {
-    let arn = given(arn, "resourceArn")?;
+fn resource(state: &ClusterState, arn: &str) -> Result<TaggedResource, Rejection> {
     match arn::resource(arn).as_deref() {
         Some(["cluster", _]) => Ok(TaggedResource::Cluster(name::cluster(Some(arn)))),
         Some(["task", cluster, _]) => Ok(TaggedResource::Task(

@@ -27,6 +27,7 @@ use crate::access::permission::Permission;
 use crate::api::Api;
 use crate::api::page::{Item, PaginationParams, sorted_page};
 use crate::clock;
+use crate::convert::tag::Tags;
 use crate::convert::{name, task_definition as convert};
 use crate::error::ApiError;
 
@@ -114,7 +115,7 @@ fn registered(state: &ClusterState, content: &NewTaskDefinition) -> RegisterTask
     RegisterTaskDefinitionResponse {
         task_definition: found.map(|definition| convert::to_proto(&state.arns(), definition)),
         tags: found
-            .map(|definition| convert::tags(definition))
+            .map(|definition| Tags::print(&definition.content.tags))
             .unwrap_or_default(),
     }
 }
@@ -154,7 +155,7 @@ pub(super) async fn describe(
         tags: if request.include.is_empty() {
             Vec::new()
         } else {
-            convert::tags(found)
+            Tags::print(&found.content.tags)
         },
     })
 }

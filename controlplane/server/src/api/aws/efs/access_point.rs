@@ -13,7 +13,7 @@ use super::{
     Kind, MAX_PAGE_SIZE, change, check_token, conflict, find, invalid, page, tag, without_nulls,
 };
 use crate::api::Api;
-use crate::convert::tag::{Tag, pairs, told};
+use crate::convert::tag::{Tag, Tags};
 use crate::error::{ApiError, limit_exceeded};
 use crate::id;
 use crate::store::document;
@@ -27,7 +27,7 @@ pub(super) struct CreateAccessPointRequest {
     file_system_id: String,
     posix_user: Option<PosixUser>,
     root_directory: RootDirectory,
-    tags: Vec<Tag>,
+    tags: Tags,
 }
 
 pub(super) async fn create(
@@ -36,7 +36,7 @@ pub(super) async fn create(
 ) -> Result<Value, ApiError> {
     let mut point = AccessPoint {
         client_token: request.client_token,
-        tags: pairs(request.tags),
+        tags: request.tags.checked()?,
         user: request.posix_user,
         root: request.root_directory,
     };
@@ -109,7 +109,7 @@ fn check(point: &AccessPoint) -> Result<(), ApiError> {
             "PosixUser needs Uid and Gid, and can have 16 SecondaryGids.",
         ));
     }
-    tag::check(&point.tags)
+    Ok(())
 }
 
 fn description(state: &ClusterState, system: &str, id: &str, point: &AccessPoint) -> Value {
@@ -119,7 +119,7 @@ fn description(state: &ClusterState, system: &str, id: &str, point: &AccessPoint
         "FileSystemId": system,
         "ClientToken": point.client_token,
         "Name": tag::value(&point.tags, "Name"),
-        "Tags": told(&point.tags),
+        "Tags": Tags::print::<Vec<Tag>>(&point.tags),
         "PosixUser": point.user,
         "RootDirectory": point.root,
         "OwnerId": state.identity.account,

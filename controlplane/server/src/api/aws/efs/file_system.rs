@@ -15,7 +15,7 @@ use super::{
 };
 use crate::api::Api;
 use crate::convert::seconds;
-use crate::convert::tag::{Tag, pairs, told};
+use crate::convert::tag::{Tag, Tags};
 use crate::error::{ApiError, limit_exceeded};
 use crate::store::document;
 use crate::{clock, id};
@@ -33,7 +33,7 @@ pub(super) struct CreateFileSystemRequest {
     provisioned_throughput_in_mibps: Option<f64>,
     availability_zone_name: Option<String>,
     backup: bool,
-    tags: Vec<Tag>,
+    tags: Tags,
 }
 
 pub(super) async fn create(api: &Api, request: CreateFileSystemRequest) -> Result<Value, ApiError> {
@@ -64,8 +64,7 @@ pub(super) async fn create(api: &Api, request: CreateFileSystemRequest) -> Resul
     if request.backup {
         require_backups(&state)?;
     }
-    let tags = pairs(request.tags);
-    tag::check(&tags)?;
+    let tags = request.tags.checked()?;
     let storage = match (tag::value(&tags, EXPORT_TAG), &state.settings.efs.export) {
         (Some(export), _) => {
             check_export(export)?;
@@ -162,7 +161,7 @@ fn description(state: &ClusterState, system: &FileSystem) -> Value {
         "ThroughputMode": system.throughput_mode,
         "ProvisionedThroughputInMibps": system.provisioned_mibps,
         "AvailabilityZoneName": system.zone,
-        "Tags": told(&system.tags),
+        "Tags": Tags::print::<Vec<Tag>>(&system.tags),
         "FileSystemProtection": policy::protection(system),
     }))
 }

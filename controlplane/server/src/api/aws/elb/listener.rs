@@ -17,7 +17,7 @@ use roadstead_proto::elb::{
 
 use super::{action, report};
 use crate::api::Api;
-use crate::api::aws::elb::tags;
+use crate::convert::tag::Tags;
 use crate::convert::{listener as convert, listener_attribute, name, protocol, within};
 use crate::error::ApiError;
 use crate::id;
@@ -56,7 +56,7 @@ pub(super) async fn create(
         attributes,
         default,
     }];
-    commands.extend(tags(TaggedResource::Listener(id.clone()), request.tags));
+    commands.extend(Tags::new(&request.tags).into_command(TaggedResource::Listener(id.clone())));
     let state = api.write_all(commands).await?;
     let leader = (&*api.node, &api.services.leader_terms);
     if !api.is_staged()

@@ -20,11 +20,11 @@ use roadstead_proto::elb::{
 };
 
 use crate::api::aws::ec2;
-use crate::api::aws::elb::tags;
 use crate::api::{Api, operations, unless_gone};
 use crate::blocking::blocking;
 use crate::clock;
 use crate::convert::listener::load_balancer_to_proto;
+use crate::convert::tag::Tags;
 use crate::convert::{name, within};
 use crate::error::ApiError;
 
@@ -104,10 +104,8 @@ pub(super) async fn create(
             before: LoadBalancerSettings::default(),
         });
     }
-    commands.extend(tags(
-        TaggedResource::LoadBalancer(name.clone()),
-        request.tags,
-    ));
+    commands
+        .extend(Tags::new(&request.tags).into_command(TaggedResource::LoadBalancer(name.clone())));
     let state = api.write_all(commands).await?;
     Ok(CreateLoadBalancerResponse {
         load_balancers: described(&state, &[name])?,

@@ -1,12 +1,12 @@
 //! Tags of load balancers, target groups, listeners and rules, by their ARNs.
 
 use roadstead_core::state::tagged::TaggedResource;
-use roadstead_core::{Command, Rejection, arn};
+use roadstead_core::{Rejection, arn};
 use serde::{Deserialize, Serialize};
 
 use crate::api::Api;
 use crate::api::aws::Nothing;
-use crate::convert::tag::{self, Tag, pairs};
+use crate::convert::tag::{Tag, TagChange, Tags};
 use crate::convert::{name, within};
 use crate::error::ApiError;
 
@@ -37,7 +37,7 @@ pub(super) async fn describe(
     let state = api.read().await?;
     let one = |arn: String| {
         Ok(TagDescription {
-            tags: tag::told(state.tags(&resource(&arn)?)?),
+            tags: Tags::print(state.tags(&resource(&arn)?)?),
             resource_arn: arn,
         })
     };
@@ -51,11 +51,11 @@ pub(super) async fn describe(
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct AddTagsRequest {
     resource_arns: Vec<String>,
-    tags: Vec<Tag>,
+    tags: Tags,
 }
 
 pub(super) async fn add(api: &Api, request: AddTagsRequest) -> Result<Nothing, ApiError> {
-    change(api, &request.resource_arns, &pairs(request.tags), &[]).await
+    change(api, &request.resource_arns, request.tags.into_change()).await
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -66,25 +66,21 @@ pub(super) struct RemoveTagsRequest {
 }
 
 pub(super) async fn remove(api: &Api, request: RemoveTagsRequest) -> Result<Nothing, ApiError> {
-    change(api, &request.resource_arns, &[], &request.tag_keys).await
+    change(
+        api,
+        &request.resource_arns,
+        TagChange::remove(request.tag_keys),
+    )
+    .await
 }
 
-async fn change(
-    api: &Api,
-    arns: &[String],
-    added: &[(String, String)],
-    removed: &[String],
-) -> Result<Nothing, ApiError> {
+async fn change(api: &Api, arns: &[String], change: TagChange) -> Result<Nothing, ApiError> {
     within(arns.len(), 20, "ResourceArns")?;
-    let command = |arn: &String| {
-        Ok(Command::Tag {
-            resource: resource(arn)?,
-            added: added.to_vec(),
-            removed: removed.to_vec(),
-        })
-    };
-    let commands: Result<Vec<_>, Rejection> = arns.iter().map(command).collect();
-    api.write_all(commands?).await?;
+    let mut commands = Vec::new();
+    for arn in arns {
+        commands.push(change.clone().into_command(resource(arn)?));
+    }
+    api.write_all(commands).await?;
     Ok(Nothing {})
 }
 

@@ -21,9 +21,10 @@ use roadstead_proto::elb::{
     ModifyTargetGroupRequest, ModifyTargetGroupResponse,
 };
 
-use crate::api::aws::elb::{report, tags};
+use crate::api::aws::elb::report;
 use crate::api::{Api, unless_gone};
 use crate::blocking::blocking;
+use crate::convert::tag::Tags;
 use crate::convert::{attribute, name, target_group as convert, within};
 use crate::error::ApiError;
 
@@ -68,10 +69,8 @@ pub(super) async fn create(
         name: name.clone(),
         spec,
     }];
-    commands.extend(tags(
-        TaggedResource::TargetGroup(name.clone()),
-        request.tags,
-    ));
+    commands
+        .extend(Tags::new(&request.tags).into_command(TaggedResource::TargetGroup(name.clone())));
     let state = api.write_all(commands).await?;
     Ok(CreateTargetGroupResponse {
         target_groups: told(api, described(&state, &[name])?),

@@ -9,7 +9,8 @@ use roadstead_core::{ClusterState, Rejection};
 use serde_json::{Value, json};
 
 use super::{METRICS, POLICY};
-use crate::convert::service::{settings, status};
+use crate::convert::service::status;
+use crate::convert::tag::Tags;
 use crate::convert::{seconds, task_definition};
 use crate::store::document;
 
@@ -37,7 +38,7 @@ pub(super) fn service(
         },
         "currentDeployment": deployment.map(|deployment| arns.service_deployment(id, deployment.id)),
         "activeConfigurations": [is_active.then(|| configuration(state, service)).transpose()?],
-        "tags": settings::tags_to_proto(&tags),
+        "tags": Tags::print::<Vec<roadstead_proto::ecs::Tag>>(&tags),
         "createdAt": seconds(service.created_at),
         "updatedAt": seconds(service.primary().updated_at),
     });

@@ -9,9 +9,10 @@ use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
 use crate::api::aws::Nothing;
+use crate::api::aws::tags::{Tagged, tag_handlers};
 use crate::api::{Api, operations};
 use crate::clock;
-use crate::convert::tag::{self, Tag, pairs};
+use crate::convert::tag::{Tag, Tags};
 use crate::convert::{date, given};
 use crate::error::ApiError;
 use crate::issuer::{self, Claims, TokenError};
@@ -112,7 +113,7 @@ struct CreateOpenIDConnectProviderRequest {
     #[serde(rename = "ClientIDList")]
     client_ids: Vec<String>,
     thumbprint_list: Vec<String>,
-    tags: Vec<Tag>,
+    tags: Tags,
 }
 
 #[derive(Debug, Serialize)]
@@ -141,7 +142,7 @@ async fn create(
         clients: request.client_ids,
         thumbprints: request.thumbprint_list,
         created_at: clock::now(),
-        tags: pairs(request.tags),
+        tags: request.tags.checked()?,
     };
     check(&provider)?;
     let state = document::change(api, url, |_, known: Option<Provider>| match known {
@@ -153,7 +154,7 @@ async fn create(
     });
     Ok(CreateOpenIDConnectProviderResponse {
         arn: arn(&*state.await?, url),
-        tags: tag::told(&provider.tags),
+        tags: Tags::print(&provider.tags),
     })
 }
 
@@ -193,7 +194,7 @@ async fn get(
         client_ids: provider.clients,
         thumbprint_list: provider.thumbprints,
         create_date: date(provider.created_at),
-        tags: tag::told(&provider.tags),
+        tags: Tags::print(&provider.tags),
     })
 }
 
@@ -307,39 +308,13 @@ async fn delete(
     deleted.await.map(|_| Nothing {})
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct TagOpenIDConnectProviderRequest {
-    #[serde(rename = "OpenIDConnectProviderArn")]
-    arn: Option<String>,
-    tags: Vec<Tag>,
-}
+tag_handlers!(tagged, "OpenIDConnectProviderArn", Vec<Tag>);
 
-async fn add_tags(
-    api: &Api,
-    request: TagOpenIDConnectProviderRequest,
-) -> Result<Nothing, ApiError> {
-    let added = pairs(request.tags);
-    change(api, request.arn.as_deref(), |provider| {
-        tag::change(&mut provider.tags, added.clone(), &[]);
-    })
-    .await
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct UntagOpenIDConnectProviderRequest {
-    #[serde(rename = "OpenIDConnectProviderArn")]
-    arn: Option<String>,
-    tag_keys: Vec<String>,
-}
-
-async fn remove_tags(
-    api: &Api,
-    request: UntagOpenIDConnectProviderRequest,
-) -> Result<Nothing, ApiError> {
-    change(api, request.arn.as_deref(), |provider| {
-        tag::change(&mut provider.tags, Vec::new(), &request.tag_keys);
-    })
-    .await
+pub(super) fn tagged(state: &ClusterState, arn: &str) -> Result<Tagged, ApiError> {
+    let provider = find(state, Some(arn))?;
+    Ok(Tagged::document(
+        provider.url.clone(),
+        provider,
+        |provider| &mut provider.tags,
+    ))
 }

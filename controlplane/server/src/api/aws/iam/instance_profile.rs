@@ -7,11 +7,12 @@ use roadstead_core::state::document::compute::InstanceProfile;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use crate::api::aws::tags::{Tagged, tag_handlers};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::date;
 use crate::convert::dns::require;
-use crate::convert::tag::{self, Tag};
+use crate::convert::tag::{Tag, Tags};
 use crate::error::{ApiError, already_exists, limit_exceeded, not_found};
 use crate::store::document;
 
@@ -34,8 +35,7 @@ pub(super) struct ProfileRequest {
     instance_profile_name: String,
     path: Option<String>,
     role_name: String,
-    tags: Vec<Tag>,
-    tag_keys: Vec<String>,
+    tags: Tags,
 }
 
 async fn create(api: &Api, request: ProfileRequest) -> Result<Value, ApiError> {
@@ -43,7 +43,7 @@ async fn create(api: &Api, request: ProfileRequest) -> Result<Value, ApiError> {
         name: request.instance_profile_name,
         path: request.path.unwrap_or_else(|| "/".to_owned()),
         role: None,
-        tags: tag::pairs(request.tags),
+        tags: request.tags.checked()?,
         created_at: clock::now(),
     };
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
@@ -117,20 +117,13 @@ async fn remove_role(api: &Api, request: ProfileRequest) -> Result<Value, ApiErr
     .await
 }
 
-async fn add_tags(api: &Api, request: ProfileRequest) -> Result<Value, ApiError> {
-    change(api, &request, &|profile| {
-        tag::change(&mut profile.tags, tag::pairs(request.tags.clone()), &[]);
-        Ok(())
-    })
-    .await
-}
+tag_handlers!(tagged, "InstanceProfileName", Vec<Tag>);
 
-async fn remove_tags(api: &Api, request: ProfileRequest) -> Result<Value, ApiError> {
-    change(api, &request, &|profile| {
-        tag::change(&mut profile.tags, Vec::new(), &request.tag_keys);
-        Ok(())
-    })
-    .await
+pub(super) fn tagged(state: &ClusterState, name: &str) -> Result<Tagged, ApiError> {
+    let profile = find(state, name)?;
+    Ok(Tagged::document(name.to_owned(), profile, |profile| {
+        &mut profile.tags
+    }))
 }
 
 async fn delete(api: &Api, request: ProfileRequest) -> Result<Value, ApiError> {
@@ -174,6 +167,6 @@ fn describe(state: &ClusterState, profile: &InstanceProfile) -> Value {
         "Path": path,
         "CreateDate": date(profile.created_at),
         "Roles": Vec::from_iter(roles.map(|role| super::role::told(state, role))),
-        "Tags": tag::told(&profile.tags),
+        "Tags": Tags::print::<Vec<Tag>>(&profile.tags),
     })
 }

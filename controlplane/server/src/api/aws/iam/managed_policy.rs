@@ -13,8 +13,9 @@ use serde_json::json;
 use super::{policy_document, user};
 use crate::access::policies::{self, of_aws};
 use crate::api::aws::Nothing;
+use crate::api::aws::tags::{Tagged, tag_handlers};
 use crate::api::{Api, operations};
-use crate::convert::tag::{self, Tag, pairs};
+use crate::convert::tag::{Tag, Tags};
 use crate::convert::{date, given};
 use crate::error::ApiError;
 use crate::store::document;
@@ -153,7 +154,7 @@ fn told(state: &ClusterState, policy: ManagedPolicy) -> PolicyDescription {
         description: policy.description,
         create_date: date(policy.created_at),
         update_date: date(policy.changed_at),
-        tags: tag::told(&policy.tags),
+        tags: Tags::print(&policy.tags),
     }
 }
 
@@ -215,7 +216,7 @@ struct CreatePolicyRequest {
     path: Option<String>,
     policy_document: Option<String>,
     description: Option<String>,
-    tags: Vec<Tag>,
+    tags: Tags,
 }
 
 fn checked(text: Option<String>) -> Result<String, Rejection> {
@@ -245,7 +246,7 @@ async fn create(api: &Api, request: CreatePolicyRequest) -> Result<OnePolicy, Ap
         version: 1,
         created_at: now,
         changed_at: now,
-        tags: pairs(request.tags),
+        tags: request.tags.checked()?,
     };
     let state = document::change(api, name, |_, known: Option<ManagedPolicy>| match known {
         None => Ok(Some(policy.clone())),
@@ -344,33 +345,11 @@ async fn delete(api: &Api, request: DeletePolicyRequest) -> Result<Nothing, ApiE
     deleted.await.map(|_| Nothing {})
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct TagPolicyRequest {
-    policy_arn: Option<String>,
-    tags: Vec<Tag>,
-}
+tag_handlers!(tagged, "PolicyArn", Vec<Tag>);
 
-async fn add_tags(api: &Api, request: TagPolicyRequest) -> Result<Nothing, ApiError> {
-    let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
-    let added = pairs(request.tags);
-    let changed = change(api, arn, |policy| {
-        tag::change(&mut policy.tags, added.clone(), &[]);
-    });
-    changed.await.map(|_| Nothing {})
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct UntagPolicyRequest {
-    policy_arn: Option<String>,
-    tag_keys: Vec<String>,
-}
-
-async fn remove_tags(api: &Api, request: UntagPolicyRequest) -> Result<Nothing, ApiError> {
-    let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
-    let changed = change(api, arn, |policy| {
-        tag::change(&mut policy.tags, Vec::new(), &request.tag_keys);
-    });
-    changed.await.map(|_| Nothing {})
+pub(super) fn tagged(state: &ClusterState, arn: &str) -> Result<Tagged, ApiError> {
+    let policy = found(state, arn)?;
+    Ok(Tagged::document(short(arn).to_owned(), policy, |policy| {
+        &mut policy.tags
+    }))
 }

@@ -12,8 +12,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{boundary, policy_document};
 use crate::api::aws::Nothing;
+use crate::api::aws::tags::{Tagged, tag_handlers};
 use crate::api::{Api, operations};
-use crate::convert::tag::{self, Tag, pairs};
+use crate::convert::tag::{Tag, Tags};
 use crate::convert::{date, given};
 use crate::error::ApiError;
 use crate::{clock, id};
@@ -30,7 +31,7 @@ operations! {
         PutRolePermissionsBoundary: boundary::put_for_role, write(Global(Admin)).on(&[on::iam::role]);
         DeleteRolePermissionsBoundary: boundary::delete_for_role, write(Global(Admin)).on(&[on::iam::role]);
         TagRole: add_tags, write(Global(Admin)).on(&[on::iam::role]);
-        UntagRole: untag, write(Global(Admin)).on(&[on::iam::role]);
+        UntagRole: remove_tags, write(Global(Admin)).on(&[on::iam::role]);
         PutRolePolicy: policy::put, write(Global(Admin)).on(&[on::iam::role]);
         GetRolePolicy: policy::get, read(Global(Admin)).on(&[on::iam::role]);
         DeleteRolePolicy: policy::delete, write(Global(Admin)).on(&[on::iam::role]);
@@ -80,7 +81,7 @@ pub(super) struct CreateRoleRequest {
     permissions_boundary: Option<String>,
     description: Option<String>,
     max_session_duration: Option<i32>,
-    tags: Vec<Tag>,
+    tags: Tags,
 }
 
 async fn create(api: &Api, request: CreateRoleRequest) -> Result<OneRole, ApiError> {
@@ -97,7 +98,7 @@ async fn create(api: &Api, request: CreateRoleRequest) -> Result<OneRole, ApiErr
         description: request.description.filter(|text| !text.is_empty()),
         trust_policy: document(request.assume_role_policy_document)?,
         max_session_seconds: session(request.max_session_duration)?.unwrap_or(MIN_SESSION),
-        tags: pairs(request.tags),
+        tags: request.tags.checked()?,
         created_at: clock::now(),
         inline_policies: BTreeMap::new(),
         attached_policies: BTreeSet::new(),
@@ -222,26 +223,20 @@ async fn list(api: &Api, request: ListRolesRequest) -> Result<ListRolesResponse,
     })
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub(super) struct TagRoleRequest {
-    role_name: Option<String>,
-    tags: Vec<Tag>,
-}
+tag_handlers!(tagged, "RoleName", Vec<Tag>);
 
-async fn add_tags(api: &Api, request: TagRoleRequest) -> Result<Nothing, ApiError> {
-    changed(api, request.role_name, RoleChange::Tag(pairs(request.tags))).await
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub(super) struct UntagRoleRequest {
-    role_name: Option<String>,
-    tag_keys: Vec<String>,
-}
-
-async fn untag(api: &Api, request: UntagRoleRequest) -> Result<Nothing, ApiError> {
-    changed(api, request.role_name, RoleChange::Untag(request.tag_keys)).await
+pub(super) fn tagged(state: &ClusterState, name: &str) -> Result<Tagged, ApiError> {
+    let name = RoleName::new(name);
+    let current = state.role(&name)?.tags.clone();
+    Ok(Tagged::new(current, move |_, change| {
+        // One request either adds or removes.
+        let change = if change.removed.is_empty() {
+            RoleChange::Tag(change.added)
+        } else {
+            RoleChange::Untag(change.removed)
+        };
+        Ok(Command::ChangeRole { name, change })
+    }))
 }
 
 pub(super) async fn changed(
@@ -270,7 +265,7 @@ pub(super) fn told(state: &ClusterState, role: &Kept) -> Role {
         description: role.description.clone(),
         max_session_duration: role.max_session_seconds,
         permissions_boundary: role.permissions_boundary.as_deref().map(boundary::describe),
-        tags: tag::told(&role.tags),
+        tags: Tags::print(&role.tags),
     }
 }
 

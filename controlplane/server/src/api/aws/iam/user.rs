@@ -12,8 +12,9 @@ use serde::{Deserialize, Serialize};
 
 use super::boundary;
 use crate::api::aws::Nothing;
+use crate::api::aws::tags::{Tagged, tag_handlers};
 use crate::api::{Api, operations};
-use crate::convert::tag::{self, Tag, pairs};
+use crate::convert::tag::{Tag, Tags};
 use crate::convert::{date, given};
 use crate::error::ApiError;
 use crate::store::document;
@@ -82,7 +83,7 @@ fn told(state: &ClusterState, user: User) -> UserDescription {
         user_id: user.id,
         create_date: date(user.created_at),
         permissions_boundary: user.permissions_boundary.as_deref().map(boundary::describe),
-        tags: tag::told(&user.tags),
+        tags: Tags::print(&user.tags),
     }
 }
 
@@ -123,12 +124,12 @@ struct CreateUserRequest {
     user_name: Option<String>,
     path: Option<String>,
     permissions_boundary: Option<String>,
-    tags: Vec<Tag>,
+    tags: Tags,
 }
 
 async fn create(api: &Api, request: CreateUserRequest) -> Result<OneUser, ApiError> {
     let name = given(request.user_name.as_deref(), "UserName")?;
-    let tags = pairs(request.tags);
+    let tags = request.tags.checked()?;
     let boundary = boundary::checked(api, request.permissions_boundary).await?;
     let state = document::change(api, name, |state, known: Option<User>| {
         if known.is_some() {
@@ -246,35 +247,13 @@ async fn delete(api: &Api, request: DeleteUserRequest) -> Result<Nothing, ApiErr
     deleted.await.map(|_| Nothing {})
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct TagUserRequest {
-    user_name: Option<String>,
-    tags: Vec<Tag>,
-}
+tag_handlers!(tagged, "UserName", Vec<Tag>);
 
-async fn add_tags(api: &Api, request: TagUserRequest) -> Result<Nothing, ApiError> {
-    let added = pairs(request.tags);
-    let tagged = change(api, request.user_name.as_deref(), |user| {
-        tag::change(&mut user.tags, added.clone(), &[]);
-        Ok(())
-    });
-    tagged.await
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct UntagUserRequest {
-    user_name: Option<String>,
-    tag_keys: Vec<String>,
-}
-
-async fn remove_tags(api: &Api, request: UntagUserRequest) -> Result<Nothing, ApiError> {
-    let tagged = change(api, request.user_name.as_deref(), |user| {
-        tag::change(&mut user.tags, Vec::new(), &request.tag_keys);
-        Ok(())
-    });
-    tagged.await
+pub(super) fn tagged(state: &ClusterState, name: &str) -> Result<Tagged, ApiError> {
+    let user = found(state, name)?;
+    Ok(Tagged::document(name.to_owned(), user, |user| {
+        &mut user.tags
+    }))
 }
 
 type ListGroupsForUserRequest = policy::ListUserPoliciesRequest;

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use roadstead_core::ClusterState;
-use roadstead_core::state::document::Tags;
 use roadstead_core::state::document::kms::{self, KeyState, KmsKey, key_arn};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -11,26 +10,15 @@ use serde_json::{Value, json};
 use super::{change, find, invalid, page};
 use crate::api::Api;
 use crate::api::aws::iam::policy_document;
+use crate::api::aws::tags::{Tagged, tag_handlers};
 use crate::api::aws::without_nulls;
-use crate::convert::{seconds, tag};
+use crate::convert::seconds;
+use crate::convert::tag::{KmsTag, Tags};
 use crate::error::{ApiError, fault, not_found};
 use crate::store::document;
 use crate::{clock, id};
 
 const SYMMETRIC: &str = "SYMMETRIC_DEFAULT";
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct Tag {
-    tag_key: String,
-    tag_value: String,
-}
-
-fn pairs(tags: &[Tag]) -> Tags {
-    tags.iter()
-        .map(|tag| (tag.tag_key.clone(), tag.tag_value.clone()))
-        .collect()
-}
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -44,7 +32,7 @@ pub(super) struct CreateKeyRequest {
     multi_region: bool,
     #[serde(rename = "BypassPolicyLockoutSafetyCheck")]
     _bypass_lockout_check: bool,
-    tags: Vec<Tag>,
+    tags: Vec<KmsTag>,
 }
 
 pub(super) async fn create(api: &Api, request: CreateKeyRequest) -> Result<Value, ApiError> {
@@ -76,7 +64,7 @@ pub(super) async fn create(api: &Api, request: CreateKeyRequest) -> Result<Value
             .policy
             .unwrap_or_else(|| default_policy(&api.newest())),
         created_at: clock::now(),
-        tags: pairs(&request.tags),
+        tags: Tags::new(&request.tags).checked()?,
         ..KmsKey::default()
     };
     policy_document::check_resource_policy(&key.policy)?;
@@ -124,8 +112,6 @@ pub(super) struct KeyRequest {
     description: String,
     pending_window_in_days: Option<u32>,
     rotation_period_in_days: Option<u32>,
-    tags: Vec<Tag>,
-    tag_keys: Vec<String>,
 }
 
 pub(super) async fn describe(api: &Api, request: KeyRequest) -> Result<Value, ApiError> {
@@ -160,6 +146,17 @@ pub(super) async fn list(api: &Api, request: ListKeysRequest) -> Result<Value, A
     Ok(page("Keys", keys, &request.marker, request.limit))
 }
 
+fn check_not_pending_deletion(key: &KmsKey) -> Result<(), ApiError> {
+    if matches!(key.state, KeyState::PendingDeletion(_)) {
+        // A deletion that finds the key in this state has nothing left to do.
+        return Err(not_found(
+            "KMSInvalidStateException",
+            format!("Key {} is pending deletion.", key.id),
+        ));
+    }
+    Ok(())
+}
+
 /// Changes a key unless it is pending deletion.
 async fn update(
     api: &Api,
@@ -167,13 +164,7 @@ async fn update(
     update: &(dyn Fn(&mut KmsKey) + Sync),
 ) -> Result<Value, ApiError> {
     change(api, reference, &|key| {
-        if matches!(key.state, KeyState::PendingDeletion(_)) {
-            // A deletion that finds the key in this state has nothing left to do.
-            return Err(not_found(
-                "KMSInvalidStateException",
-                format!("Key {} is pending deletion.", key.id),
-            ));
-        }
+        check_not_pending_deletion(key)?;
         update(key);
         Ok(())
     })
@@ -278,24 +269,18 @@ pub(super) async fn disable_rotation(api: &Api, request: KeyRequest) -> Result<V
     update(api, &request.key_id, &|key| key.rotation_days = None).await
 }
 
-pub(super) async fn list_tags(api: &Api, request: KeyRequest) -> Result<Value, ApiError> {
-    let tags = find(&*api.read().await?, &request.key_id)?.tags;
-    let tags = tags
-        .iter()
-        .map(|(key, value)| json!({"TagKey": key, "TagValue": value}));
-    Ok(json!({"Tags": Vec::from_iter(tags), "Truncated": false}))
-}
+tag_handlers!(
+    tagged,
+    "KeyId",
+    Vec<KmsTag>,
+    |_, tags| json!({"Tags": tags, "Truncated": false})
+);
 
-pub(super) async fn add_tags(api: &Api, request: KeyRequest) -> Result<Value, ApiError> {
-    update(api, &request.key_id, &|key| {
-        tag::change(&mut key.tags, pairs(&request.tags), &[]);
-    })
-    .await
-}
-
-pub(super) async fn remove_tags(api: &Api, request: KeyRequest) -> Result<Value, ApiError> {
-    update(api, &request.key_id, &|key| {
-        tag::change(&mut key.tags, Vec::new(), &request.tag_keys);
-    })
-    .await
+fn tagged(state: &ClusterState, reference: &str) -> Result<Tagged, ApiError> {
+    let mut key = find(state, reference)?;
+    Ok(Tagged::new(key.tags.clone(), move |state, change| {
+        check_not_pending_deletion(&key)?;
+        change.apply(&mut key.tags)?;
+        Ok(document::replacement(state, &key.id, &key)?)
+    }))
 }

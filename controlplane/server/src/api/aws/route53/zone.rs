@@ -11,7 +11,7 @@ use super::{IdRequest, change_info, find, page_size, record_set, short_id, sort_
 use crate::api::Api;
 use crate::api::aws::ec2::resource;
 use crate::convert::dns::{host_name, require};
-use crate::convert::tag::{self, Tag};
+use crate::convert::tag::{Tag, TagChange, Tags};
 use crate::error::{ApiError, already_exists, fault, limit_exceeded, not_found};
 use crate::store::document;
 
@@ -313,7 +313,7 @@ pub(super) async fn delete(api: &Api, request: IdRequest) -> Result<Value, ApiEr
 pub(super) struct TagsRequest {
     resource_type: String,
     resource_id: String,
-    add_tags: Vec<Tag>,
+    add_tags: Tags,
     remove_tag_keys: Vec<String>,
 }
 
@@ -322,20 +322,19 @@ pub(super) async fn list_tags(api: &Api, request: TagsRequest) -> Result<Value, 
     let tags = zone
         .route53
         .iter()
-        .flat_map(|settings| tag::told(&settings.tags));
+        .flat_map(|settings| Tags::print::<Vec<Tag>>(&settings.tags));
     Ok(
         json!({"ResourceTagSet": {"ResourceType": request.resource_type, "ResourceId": zone.id(), "Tags": Vec::from_iter(tags)}}),
     )
 }
 
 pub(super) async fn change_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
+    let change = TagChange {
+        added: request.add_tags.into_pairs(),
+        removed: request.remove_tag_keys,
+    };
     update(api, &request.resource_id, |_, zone| {
-        tag::change(
-            &mut zone.route53.get_or_insert_default().tags,
-            tag::pairs(request.add_tags.clone()),
-            &request.remove_tag_keys,
-        );
-        Ok(())
+        Ok(change.apply(&mut zone.route53.get_or_insert_default().tags)?)
     })
     .await?;
     Ok(json!({}))

@@ -5,15 +5,23 @@ use roadstead_core::{ClusterState, Rejection};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{DEFAULT_GROUP, check_name, page, removal, tags, timed_task};
+use super::{DEFAULT_GROUP, check_name, page, removal, timed_task};
 use crate::api::Api;
+use crate::api::aws::tags::{Tagged, tag_handlers};
 use crate::clock;
 use crate::convert::seconds;
-use crate::convert::tag::{Tag, pairs};
+use crate::convert::tag::Tags;
 use crate::error::{ApiError, already_exists, not_found};
 use crate::store::document;
 
-tags::tagged_by_name!(ScheduleGroup, find);
+tag_handlers!(tagged);
+
+fn tagged(state: &ClusterState, arn: &str) -> Result<Tagged, ApiError> {
+    let group = find(state, arn)?;
+    Ok(Tagged::document(group.name.clone(), group, |group| {
+        &mut group.tags
+    }))
+}
 
 pub(super) fn find(state: &ClusterState, reference: &str) -> Result<ScheduleGroup, ApiError> {
     let name = reference
@@ -46,7 +54,7 @@ fn describe(state: &ClusterState, group: &ScheduleGroup) -> Value {
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct GroupRequest {
     name: String,
-    tags: Vec<Tag>,
+    tags: Tags,
     #[serde(rename = "ClientToken")]
     _client_token: String,
 }
@@ -55,7 +63,7 @@ pub(super) async fn create(api: &Api, request: GroupRequest) -> Result<Value, Ap
     check_name(&request.name, "Name")?;
     let group = ScheduleGroup {
         name: request.name,
-        tags: pairs(request.tags),
+        tags: request.tags.checked()?,
         created_at: clock::now(),
     };
     let state = document::change(api, &group.name, |state, _| {

@@ -26,6 +26,7 @@ use crate::api::Api;
 use crate::api::aws::kms;
 use crate::api::page::{PaginationParams, page};
 use crate::api::roadstead::project::sealed::RESERVED_NAME;
+use crate::convert::tag::Tags;
 use crate::convert::{given, seconds, secret as convert};
 use crate::error::{ApiError, in_use, not_found};
 use crate::{clock, id, sealing};
@@ -81,16 +82,7 @@ pub(super) async fn create(
             protection,
         });
     }
-    let text = Option::unwrap_or_default;
-    let tags = request.tags.into_iter();
-    let added: Vec<_> = tags.map(|tag| (text(tag.key), text(tag.value))).collect();
-    if !added.is_empty() {
-        commands.push(Command::Tag {
-            resource: TaggedResource::Secret(name.clone()),
-            added,
-            removed: Vec::new(),
-        });
-    }
+    commands.extend(Tags::new(&request.tags).into_command(TaggedResource::Secret(name.clone())));
     let state = api.write_all(commands).await?;
     Ok(CreateSecretResponse {
         arn: Some(state.arns().secret(&name)),
@@ -336,7 +328,7 @@ pub(super) async fn update_version_stage(
 }
 
 pub(super) fn found<'a>(
-    state: &'a Arc<ClusterState>,
+    state: &'a ClusterState,
     secret_id: Option<&str>,
 ) -> Result<&'a Secret, Rejection> {
     let reference = given(secret_id, "SecretId")?;

@@ -6,14 +6,15 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use roadstead_core::state::document::kms::KmsKey;
 use roadstead_core::state::secret::{Secret, SecretProtection};
 use roadstead_core::state::tagged::TaggedResource;
-use roadstead_core::{Command, Rejection};
+use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::secretsmanager::PutSecretValueRequest;
 use serde::{Deserialize, Serialize};
 
 use super::secret;
-use crate::api::aws::{Nothing, kms};
+use crate::api::aws::kms;
+use crate::api::aws::tags::{Tagged, tag_handlers};
 use crate::api::{Api, operations};
-use crate::convert::tag::{Tag, pairs};
+use crate::convert::tag::Tag;
 use crate::error::ApiError;
 use crate::{clock, sealing};
 
@@ -129,43 +130,9 @@ async fn change_key(
     .await
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct TagResourceRequest {
-    secret_id: Option<String>,
-    tags: Vec<Tag>,
-}
+tag_handlers!(tagged, "SecretId", Vec<Tag>);
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct UntagResourceRequest {
-    secret_id: Option<String>,
-    tag_keys: Vec<String>,
-}
-
-async fn add_tags(api: &Api, request: TagResourceRequest) -> Result<Nothing, ApiError> {
-    let added = pairs(request.tags);
-    change_tags(api, request.secret_id.as_deref(), added, Vec::new()).await
-}
-
-async fn remove_tags(api: &Api, request: UntagResourceRequest) -> Result<Nothing, ApiError> {
-    let id = request.secret_id.as_deref();
-    change_tags(api, id, Vec::new(), request.tag_keys).await
-}
-
-async fn change_tags(
-    api: &Api,
-    secret: Option<&str>,
-    added: Vec<(String, String)>,
-    removed: Vec<String>,
-) -> Result<Nothing, ApiError> {
-    let state = api.read().await?;
-    let name = secret::found(&state, secret)?.name.clone();
-    let command = Command::Tag {
-        resource: TaggedResource::Secret(name),
-        added,
-        removed,
-    };
-    api.write(command).await?;
-    Ok(Nothing {})
+fn tagged(state: &ClusterState, id: &str) -> Result<Tagged, ApiError> {
+    let name = secret::found(state, Some(id))?.name.clone();
+    Tagged::resource(state, TaggedResource::Secret(name))
 }

@@ -24,6 +24,7 @@ use crate::api::Api;
 use crate::api::aws::secretsmanager::secret::check_value;
 use crate::api::aws::{kms, without_nulls};
 use crate::api::page::{PaginationParams, page};
+use crate::convert::tag::Tags;
 use crate::convert::{parameter as convert, within};
 use crate::error::{ApiError, not_found};
 use crate::{clock, sealing};
@@ -69,20 +70,11 @@ pub(super) async fn put(
         overwrite,
         at: clock::now(),
     }];
-    let text = Option::unwrap_or_default;
-    let tags = request.tags.into_iter();
-    let added: Vec<_> = tags.map(|tag| (text(tag.key), text(tag.value))).collect();
-    if !added.is_empty() {
-        if overwrite {
-            let what = "Tags and Overwrite can't be used together. To create a parameter with tags, leave out Overwrite.";
-            return Err(Rejection::validation(what).into());
-        }
-        commands.push(Command::Tag {
-            resource: TaggedResource::Parameter(name.clone()),
-            added,
-            removed: Vec::new(),
-        });
+    if overwrite && !request.tags.is_empty() {
+        let what = "Tags and Overwrite can't be used together. To create a parameter with tags, leave out Overwrite.";
+        return Err(Rejection::validation(what).into());
     }
+    commands.extend(Tags::new(&request.tags).into_command(TaggedResource::Parameter(name.clone())));
     let state = api.write_all(commands).await?;
     let parameter = state.parameter(&name)?;
     Ok(PutParameterResponse {

@@ -1,14 +1,15 @@
 //! IP sets.
 
 use ipnet::IpNet;
+use roadstead_core::state::document;
 use roadstead_core::state::document::waf::{Addresses, IpSet, WebAcl};
-use roadstead_core::state::document::{self, Tag};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::invalid;
 use super::resource::{self, ListRequest, Reference};
 use crate::api::Api;
+use crate::convert::tag::Tags;
 use crate::convert::web_acl::CompiledAcl;
 use crate::error::ApiError;
 
@@ -22,7 +23,7 @@ pub(super) struct IpSetRequest {
     description: String,
     ip_address_version: String,
     addresses: Vec<String>,
-    tags: Vec<Tag>,
+    tags: Tags,
 }
 
 pub(super) async fn create(api: &Api, request: IpSetRequest) -> Result<Value, ApiError> {
@@ -37,11 +38,9 @@ pub(super) async fn create(api: &Api, request: IpSetRequest) -> Result<Value, Ap
         ranges: request.addresses,
     };
     check(&addresses)?;
-    resource::create(
-        api,
-        resource::new(request.name, request.description, request.tags, addresses),
-    )
-    .await
+    let tags = request.tags.checked()?;
+    let set = resource::new(request.name, request.description, tags, addresses);
+    resource::create(api, set).await
 }
 
 fn check(addresses: &Addresses) -> Result<(), ApiError> {

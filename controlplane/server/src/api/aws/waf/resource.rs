@@ -1,16 +1,16 @@
-//! Code shared by IP sets and web ACLs: names, IDs, lock tokens and tags.
+//! Code shared by IP sets and web ACLs: names, IDs and lock tokens.
 
 use roadstead_core::ClusterState;
 use roadstead_core::arn::short_name;
+use roadstead_core::state::document::Document;
 use roadstead_core::state::document::waf::{Addresses, Rules, WafResource};
-use roadstead_core::state::document::{Document, Tag};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::invalid;
 use crate::api::Api;
 use crate::api::aws::without_nulls;
-use crate::convert::tag;
+use crate::convert::tag::TagPairs;
 use crate::error::{ApiError, already_exists, fault, not_found};
 use crate::id;
 use crate::store::document;
@@ -134,7 +134,7 @@ pub(super) fn summary<T: Content>(state: &ClusterState, resource: &WafResource<T
 pub(super) fn new<T>(
     name: String,
     description: String,
-    tags: Vec<Tag>,
+    tags: TagPairs,
     content: T,
 ) -> WafResource<T> {
     WafResource {
@@ -142,7 +142,7 @@ pub(super) fn new<T>(
         name,
         description,
         lock_token: id::request(),
-        tags: tag::pairs(tags),
+        tags,
         content,
     }
 }
@@ -209,22 +209,4 @@ where
     Ok(without_nulls(
         json!({field: Vec::from_iter(page), "NextMarker": resources.get(size).map(|next| &next.id)}),
     ))
-}
-
-pub(super) async fn change_tags<T: Content>(
-    api: &Api,
-    arn: &str,
-    added: &[(String, String)],
-    removed: &[String],
-) -> Result<Value, ApiError>
-where
-    WafResource<T>: Document,
-{
-    document::change(api, short_name(arn), |state, _| {
-        let mut resource = find::<T>(state, arn)?;
-        tag::change(&mut resource.tags, added.to_vec(), removed);
-        Ok(Some(resource))
-    })
-    .await?;
-    Ok(json!({}))
 }

@@ -2,7 +2,6 @@
 
 use roadstead_core::ClusterState;
 use roadstead_core::difference::MANAGED_WAF_RULES;
-use roadstead_core::state::document::Tag;
 use roadstead_core::state::document::waf::{Rules, WebAcl};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -10,6 +9,7 @@ use serde_json::{Value, json};
 use super::resource::{self, ListRequest, Reference};
 use super::{association, invalid};
 use crate::api::Api;
+use crate::convert::tag::Tags;
 use crate::convert::web_acl::CompiledAcl;
 use crate::error::ApiError;
 
@@ -24,7 +24,7 @@ pub(super) struct WebAclRequest {
     default_action: Value,
     rules: Vec<Value>,
     visibility_config: Value,
-    tags: Vec<Tag>,
+    tags: Tags,
 }
 
 impl WebAclRequest {
@@ -41,7 +41,8 @@ impl WebAclRequest {
 pub(super) async fn create(api: &Api, request: WebAclRequest) -> Result<Value, ApiError> {
     resource::check_scope(&request.scope)?;
     let content = request.content();
-    let acl = resource::new(request.name, request.description, request.tags, content);
+    let tags = request.tags.checked()?;
+    let acl = resource::new(request.name, request.description, tags, content);
     check(&*api.read().await?, &acl)?;
     resource::create(api, acl).await
 }

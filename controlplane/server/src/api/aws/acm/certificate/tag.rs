@@ -1,14 +1,16 @@
 //! Certificate tags and retrieval of the public certificate chain. These operations are not served over gRPC, so their
 //! messages are defined here.
 
+use roadstead_core::ClusterState;
 use roadstead_core::state::tagged::TaggedResource;
-use roadstead_core::{Command, Rejection};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use crate::api::aws::Nothing;
+use crate::api::aws::tags::{self, Tagged};
 use crate::api::{Api, operations};
 use crate::convert::name;
-use crate::convert::tag::{self, Tag, pairs};
+use crate::convert::tag::{Tag, TagChange, Tags};
 use crate::error::ApiError;
 
 operations! {
@@ -53,54 +55,35 @@ async fn get(
     })
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct ListTagsForCertificateResponse {
-    tags: Vec<Tag>,
-}
-
-type ListTagsForCertificateRequest = GetCertificateRequest;
-
-async fn list(
-    api: &Api,
-    request: ListTagsForCertificateRequest,
-) -> Result<ListTagsForCertificateResponse, ApiError> {
-    let resource = resource(request.certificate_arn.as_deref())?;
-    let state = api.read().await?;
-    Ok(ListTagsForCertificateResponse {
-        tags: tag::told(state.tags(&resource)?),
-    })
-}
-
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-struct AddTagsToCertificateRequest {
-    certificate_arn: Option<String>,
-    tags: Vec<Tag>,
+struct TagsRequest {
+    certificate_arn: String,
+    tags: Tags,
 }
 
-type RemoveTagsFromCertificateRequest = AddTagsToCertificateRequest;
-
-async fn add(api: &Api, request: AddTagsToCertificateRequest) -> Result<Nothing, ApiError> {
-    let command = Command::Tag {
-        resource: resource(request.certificate_arn.as_deref())?,
-        added: pairs(request.tags),
-        removed: Vec::new(),
-    };
-    api.command(command).await?;
-    Ok(Nothing {})
+async fn list(api: &Api, request: GetCertificateRequest) -> Result<Value, ApiError> {
+    let tags = tags::list(api, tagged, &request.certificate_arn.unwrap_or_default()).await?;
+    Ok(json!({"Tags": Tags::print::<Vec<Tag>>(&tags)}))
 }
 
-async fn remove(api: &Api, request: RemoveTagsFromCertificateRequest) -> Result<Nothing, ApiError> {
-    let command = Command::Tag {
-        resource: resource(request.certificate_arn.as_deref())?,
-        added: Vec::new(),
-        removed: request.tags.into_iter().map(|tag| tag.key).collect(),
-    };
-    api.command(command).await?;
-    Ok(Nothing {})
+async fn add(api: &Api, request: TagsRequest) -> Result<Nothing, ApiError> {
+    tags::change(
+        api,
+        tagged,
+        &request.certificate_arn,
+        request.tags.into_change(),
+    )
+    .await
 }
 
-fn resource(arn: Option<&str>) -> Result<TaggedResource, Rejection> {
-    name::certificate(arn).map(TaggedResource::Certificate)
+async fn remove(api: &Api, request: TagsRequest) -> Result<Nothing, ApiError> {
+    let keys = request.tags.into_pairs().into_iter().map(|(key, _)| key);
+    let change = TagChange::remove(keys.collect());
+    tags::change(api, tagged, &request.certificate_arn, change).await
+}
+
+fn tagged(state: &ClusterState, arn: &str) -> Result<Tagged, ApiError> {
+    let id = name::certificate(Some(arn))?;
+    Tagged::resource(state, TaggedResource::Certificate(id))
 }

@@ -5,10 +5,11 @@ use std::net::IpAddr;
 
 use roadstead_core::ClusterState;
 use roadstead_core::state::document::security_group::{ALL_PROTOCOLS, Peer, Rule};
+use roadstead_proto::ecs;
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
-use super::{TagItem, items};
+use crate::convert::tag::Tags;
 use crate::id;
 
 /// A rule as returned by the per-rule operations.
@@ -28,7 +29,7 @@ pub(in crate::api::aws::ec2) struct SecurityGroupRuleItem {
     prefix_list_id: Option<String>,
     referenced_group_info: Option<GroupPair>,
     description: Option<String>,
-    tag_set: Vec<TagItem>,
+    tag_set: Vec<ecs::Tag>,
 }
 
 impl SecurityGroupRuleItem {
@@ -328,7 +329,7 @@ pub(super) fn describe_rule(
             description: None,
         }),
         description: rule.description.clone(),
-        tag_set: items(&rule.tags),
+        tag_set: Tags::print(&rule.tags),
     }
 }
 

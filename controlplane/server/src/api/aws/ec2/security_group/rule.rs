@@ -132,7 +132,7 @@ async fn authorize(
     egress: bool,
 ) -> Result<AuthorizeResponse, ApiError> {
     let state = api.read().await?;
-    let tags = crate::api::aws::ec2::tag::initial(std::mem::take(&mut request.tag_specification));
+    let tags = crate::api::aws::ec2::tag::initial(std::mem::take(&mut request.tag_specification))?;
     let (id, mut rules) = request.read(&state, egress)?;
     for rule in &mut rules {
         rule.tags.clone_from(&tags);
@@ -343,8 +343,7 @@ pub(in crate::api::aws::ec2) async fn tag(
     let tagged = change(api, &owner.id, |group| {
         let mut rules = group.rules.iter_mut();
         let rule = rules.find(|rule| rule.id == id).ok_or_else(unknown)?;
-        edit(&mut rule.tags);
-        Ok(())
+        Ok(edit(&mut rule.tags)?)
     });
     tagged.await.map(drop)
 }

@@ -1,14 +1,14 @@
 //! AWS Systems Manager operations that have no gRPC clients, and their messages.
 
-use roadstead_core::id::ParameterName;
 use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::{Command, Rejection};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::{MAX_NAMES, convert, get_by_path, get_history};
 use crate::api::aws::Nothing;
 use crate::api::{Api, operations};
-use crate::convert::tag::{self, Tag, pairs};
+use crate::convert::tag::{Tag, TagChange, Tags};
 use crate::convert::within;
 use crate::error::ApiError;
 
@@ -58,86 +58,45 @@ async fn delete_several(
     Ok(response)
 }
 
+/// Each operation reads the fields that it has in AWS.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-struct ListTagsForResourceRequest {
+struct TagsRequest {
     resource_type: Option<String>,
     resource_id: Option<String>,
-}
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct ListTagsForResourceResponse {
-    tag_list: Vec<Tag>,
-}
-
-fn named(kind: Option<&str>, id: Option<&str>) -> Result<ParameterName, Rejection> {
-    match kind {
-        Some("Parameter") => convert::name(id).map(|(name, _)| name),
-        other => Err(Rejection::invalid(format!(
-            "ResourceType must be Parameter, not {}.",
-            other.unwrap_or("absent")
-        ))),
-    }
-}
-
-async fn list(
-    api: &Api,
-    request: ListTagsForResourceRequest,
-) -> Result<ListTagsForResourceResponse, ApiError> {
-    let name = named(
-        request.resource_type.as_deref(),
-        request.resource_id.as_deref(),
-    )?;
-    let state = api.read().await?;
-    Ok(ListTagsForResourceResponse {
-        tag_list: tag::told(state.tags(&TaggedResource::Parameter(name))?),
-    })
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct AddTagsToResourceRequest {
-    resource_type: Option<String>,
-    resource_id: Option<String>,
-    tags: Vec<Tag>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct RemoveTagsFromResourceRequest {
-    resource_type: Option<String>,
-    resource_id: Option<String>,
+    tags: Tags,
     tag_keys: Vec<String>,
 }
 
-async fn add(api: &Api, request: AddTagsToResourceRequest) -> Result<Nothing, ApiError> {
-    let name = named(
-        request.resource_type.as_deref(),
-        request.resource_id.as_deref(),
-    )?;
-    change(api, name, pairs(request.tags), Vec::new()).await
+impl TagsRequest {
+    fn resource(&self) -> Result<TaggedResource, Rejection> {
+        match self.resource_type.as_deref() {
+            Some("Parameter") => {
+                let (name, _) = convert::name(self.resource_id.as_deref())?;
+                Ok(TaggedResource::Parameter(name))
+            }
+            other => Err(Rejection::invalid(format!(
+                "ResourceType must be Parameter, not {}.",
+                other.unwrap_or("absent")
+            ))),
+        }
+    }
 }
 
-async fn remove(api: &Api, request: RemoveTagsFromResourceRequest) -> Result<Nothing, ApiError> {
-    let name = named(
-        request.resource_type.as_deref(),
-        request.resource_id.as_deref(),
-    )?;
-    change(api, name, Vec::new(), request.tag_keys).await
+async fn list(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
+    let resource = request.resource()?;
+    let tags: Vec<Tag> = Tags::print(api.read().await?.tags(&resource)?);
+    Ok(json!({"TagList": tags}))
 }
 
-async fn change(
-    api: &Api,
-    name: ParameterName,
-    added: Vec<(String, String)>,
-    removed: Vec<String>,
-) -> Result<Nothing, ApiError> {
-    let command = Command::Tag {
-        resource: TaggedResource::Parameter(name),
-        added,
-        removed,
-    };
-    api.write(command).await?;
-    Ok(Nothing {})
+async fn add(api: &Api, request: TagsRequest) -> Result<Nothing, ApiError> {
+    let resource = request.resource()?;
+    let command = request.tags.into_change().into_command(resource);
+    api.command(command).await.map(|()| Nothing {})
+}
+
+async fn remove(api: &Api, request: TagsRequest) -> Result<Nothing, ApiError> {
+    let resource = request.resource()?;
+    let command = TagChange::remove(request.tag_keys).into_command(resource);
+    api.command(command).await.map(|()| Nothing {})
 }
