@@ -5,6 +5,7 @@
 
 pub(crate) mod aws;
 mod context;
+mod local_client;
 mod page;
 pub(crate) mod roadstead;
 pub(crate) mod table;
@@ -27,7 +28,7 @@ use crate::access::aws_roles::AwsRoles;
 use crate::access::permission::Origin;
 use crate::backup::resume::Resumption;
 use crate::container_logs::ContainerLogs;
-use crate::error::ApiError;
+use crate::error::{ApiError, denied};
 use crate::hosts::Hosts;
 use crate::issuer::Issuers;
 use crate::leader::LeaderTerms;
@@ -72,6 +73,8 @@ pub(crate) struct Api {
     pub(crate) services: Arc<Services>,
     pub(crate) context: RequestContext,
     store: Store,
+    /// The author for whom the leader makes the calls, as the job has stored it.
+    author: Option<Arc<Author>>,
 }
 
 impl Deref for Api {
@@ -89,6 +92,7 @@ impl Api {
             services: Arc::new(services),
             context: RequestContext::native(None, String::new()),
             store: Store::new(node, None),
+            author: None,
         }
     }
 
@@ -107,6 +111,7 @@ impl Api {
             services: Arc::clone(&self.services),
             context,
             store,
+            author: None,
         }
     }
 
@@ -119,13 +124,17 @@ impl Api {
             infrastructure_role: author.infrastructure_role.clone(),
             ..RequestContext::native(Some(author.principal.clone()), author.name.clone())
         };
+        api.author = Some(Arc::new(author.clone()));
         api
     }
 
     /// Like [`Self::for_author`], and checks every write as it would check the author's own request.
     fn as_author(&self, author: &Author) -> Self {
         let api = self.for_author(author);
-        api.for_request(api.context.clone(), None)
+        Self {
+            author: api.author.clone(),
+            ..api.for_request(api.context.clone(), None)
+        }
     }
 
     /// Returns the API of the same transaction or dry run, with which a stack makes its calls.
@@ -173,10 +182,27 @@ impl Api {
 
     /// Checks whether the caller could call another operation, for a handler whose response or effect depends on that.
     pub(crate) fn require(&self, action: &str, input: &serde_json::Value) -> Result<(), ApiError> {
-        let input = roadstead_wire::json::parse(&input.to_string()).map_err(Rejection::invalid)?;
+        let input = roadstead_wire::json::from_serde(input).map_err(Rejection::invalid)?;
+        self.authorize(&table::Check::like(action, input).into())
+    }
+
+    fn authorize(&self, requirement: &table::Requirement) -> Result<(), ApiError> {
+        self.check_author()?;
+
         let state = self.newest();
         let user = self.context.to_author(&state);
-        Ok(table::Check::like(action, input).authorize_as(&state, self.context.actor(&user))?)
+        Ok(requirement.authorize_as(&state, self.context.actor(&user))?)
+    }
+
+    /// A new user with the name of a deleted author must not lend that author's jobs their permissions.
+    fn check_author(&self) -> Result<(), ApiError> {
+        match &self.author {
+            Some(author) if author.is_deleted(&self.newest()) => {
+                let name = author.identity();
+                Err(denied(format!("its author {name} was deleted")))
+            }
+            Some(_) | None => Ok(()),
+        }
     }
 
     pub(crate) fn notifier(&self) -> Notifier {

@@ -63,6 +63,38 @@ impl Value {
     }
 }
 
+/// Converts a value that the program has built.
+///
+/// # Errors
+/// Fails if the value is nested more deeply than [`parse`] allows.
+pub fn from_serde(value: &serde_json::Value) -> Result<Value, String> {
+    convert(value, 0)
+}
+
+fn convert(value: &serde_json::Value, depth: usize) -> Result<Value, String> {
+    use serde_json::Value as Json;
+
+    if depth > MAX_NESTING_DEPTH {
+        return Err(format!("more than {MAX_NESTING_DEPTH} levels of nesting"));
+    }
+    Ok(match value {
+        Json::Null => Value::Null,
+        Json::Bool(flag) => Value::Bool(*flag),
+        Json::Number(number) => Value::Number(number.to_string()),
+        Json::String(text) => Value::Text(text.clone()),
+        Json::Array(items) => {
+            let items = items.iter().map(|item| convert(item, depth + 1));
+            Value::List(items.collect::<Result<_, _>>()?)
+        }
+        Json::Object(fields) => {
+            let fields = fields
+                .iter()
+                .map(|(name, field)| Ok((name.clone(), convert(field, depth + 1)?)));
+            Value::Members(fields.collect::<Result<_, String>>()?)
+        }
+    })
+}
+
 /// Returns whether the text looks like JSON rather than YAML, which starts with a field name.
 #[must_use]
 pub fn begins(text: &str) -> bool {
@@ -237,6 +269,16 @@ mod tests {
 
     fn number(text: &str) -> Value {
         Value::Number(text.to_owned())
+    }
+
+    #[test]
+    fn a_converted_value_equals_the_parsed_one_and_has_the_same_depth_limit() {
+        let mut value = serde_json::json!({"a": [1.5, -2, null, true], "b": "\"c\""});
+        for _ in 0..2 * MAX_NESTING_DEPTH {
+            assert_eq!(from_serde(&value).ok(), parse(&value.to_string()).ok());
+            value = serde_json::json!([value]);
+        }
+        assert!(from_serde(&value).is_err());
     }
 
     #[test]

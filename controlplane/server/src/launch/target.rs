@@ -66,7 +66,7 @@ pub(crate) fn run_task(
             .map_err(|error| invalid(format!("its input must be JSON: {error}")))?;
     }
     let request = roadstead_wire::request::read(
-        &roadstead_wire::json::parse(&request.to_string()).map_err(invalid)?,
+        &roadstead_wire::json::from_serde(&request).map_err(invalid)?,
     );
     request.map_err(|problems| {
         invalid(Vec::from_iter(problems.iter().map(ToString::to_string)).join("; "))

@@ -1,15 +1,14 @@
 //! Lets `ctl` call the operations of auto scaling, alarms and task protection over gRPC, with the JSON that AWS's clients send.
 
 use roadstead_proto::console::{JsonRequest, JsonResponse};
-use roadstead_wire::Fault;
 use roadstead_wire::json::{self, Value};
 use roadstead_wire::protocol::Service;
 use tonic::Status;
 
 use crate::api::aws::{application_autoscaling, cloudwatch, ecs::task_protection};
+use crate::api::local_client::LocalClient;
 use crate::api::table::{self, Check, Request, Requirement, Sections};
 use crate::api::{Api, operations};
-use crate::error::EXCEPTION_METADATA;
 
 operations! {
     [grpc(console::scaling_rpc)] {
@@ -61,20 +60,10 @@ async fn call(api: &Api, sections: Sections, request: JsonRequest) -> Result<Jso
     let operation = operation
         .filter(|operation| operation.json.is_some())
         .ok_or_else(|| Status::unimplemented(format!("there is no operation {name:.100}")))?;
-    let output = operation.call_json(api, &input).await.map_err(status)?;
-    Ok(JsonResponse {
-        output: Some(output),
-    })
-}
 
-fn status(fault: Fault) -> Status {
-    // All of these operations are safe to retry, as AWS clients do.
-    if fault.code == "ServiceUnavailable" {
-        return Status::unavailable(fault.message);
-    }
-    let mut status = Status::failed_precondition(fault.message);
-    if let Ok(code) = fault.code.parse() {
-        status.metadata_mut().insert(EXCEPTION_METADATA, code);
-    }
-    status
+    // The front end has audited the call.
+    let client = LocalClient::new(api.clone());
+    Ok(JsonResponse {
+        output: Some(client.send_json(operation, input).await?),
+    })
 }

@@ -69,7 +69,7 @@ async fn transact(api: &Api, request: TransactRequest) -> Result<TransactRespons
         Box::pin(async move {
             let client = Client::new(staged, &name::cluster(None));
             let response = send_all(&client, calls).await;
-            *audited.lock() = client.audited.into_inner();
+            *audited.lock() = std::mem::take(&mut *client.audited.lock());
             match response {
                 Ok(response) if response.results.iter().any(has_started_no_task) => {
                     Err(Abort::NoTask(response))

@@ -13,7 +13,7 @@ use roadstead_stack::limits::MAX_NESTED_RESOURCES;
 use roadstead_stack::lookup;
 use roadstead_stack::readiness::World;
 use roadstead_stack::run::{Attempt, Inputs, Outcome, Run, Step};
-use roadstead_wire::Fault;
+use roadstead_wire::{ErrorKind, Fault};
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
@@ -22,8 +22,8 @@ use super::{storage, validation};
 use crate::access::audit;
 use crate::api::Api;
 use crate::api::aws::elb::report;
-use crate::api::table::{self, Check};
-use crate::error::{ApiError, DENIED};
+use crate::api::local_client::LocalClient;
+use crate::error::ApiError;
 use crate::jobs::{self, Job};
 use crate::{actions, clock, id};
 
@@ -251,19 +251,16 @@ async fn take(api: &Api, run: &Run, step: &Step) -> Result<Taken, ApiError> {
                         .learn_ecr_address(&place.region)
                         .await?;
                 }
-                let (response, entry) = call(&staged, &run.stack, action, &input).await;
-                audited.extend(entry.map(|entry| {
-                    (
-                        entry,
-                        response.as_ref().err().map(|fault| fault.code.clone()),
-                    )
-                }));
-                responses.push(match response {
-                    Err(fault) if fault.status.is_server_error() => return Err(fault.into()),
-                    response => {
-                        response.map_err(|Fault { code, message, .. }| Failure { code, message })
-                    }
-                });
+
+                let client = LocalClient::new(staged.clone());
+                let response = match client.call_json(action, &input).await {
+                    Err(error) if error.kind() == ErrorKind::Transient => return Err(error),
+                    response => response.map_err(failure),
+                };
+                let code = response.as_ref().err().map(|failure| failure.code.clone());
+                let entries = client.audited.into_inner().into_iter();
+                audited.extend(entries.map(|entry| (entry, code.clone())));
+                responses.push(response);
             }
         }
     };
@@ -305,48 +302,18 @@ async fn take(api: &Api, run: &Run, step: &Step) -> Result<Taken, ApiError> {
     Ok(Taken::Stored(outcome))
 }
 
+fn failure(error: ApiError) -> Failure {
+    let fault = Fault::from(error);
+    Failure {
+        kind: fault.kind,
+        code: fault.code,
+        message: fault.message,
+    }
+}
+
 async fn store(staged: &Api, outcome: &mut Outcome) -> Result<(), ApiError> {
     if let Some(resource) = &outcome.resource {
         storage::save_resource(staged, &outcome.stack, resource, &outcome.events).await?;
     }
     storage::save(staged, &mut outcome.stack, &outcome.events).await
-}
-
-/// Calls an operation with the permissions of a stack. Also returns the entry for the audit log, if the call needs one.
-pub(super) async fn call(
-    api: &Api,
-    stack: &Stack,
-    action: &str,
-    input: &Value,
-) -> (Result<Value, Fault>, Option<audit::Call>) {
-    let operation =
-        table::find(action).expect("the table of resource types names only operations that exist");
-    let input = match roadstead_wire::json::parse(&input.to_string()) {
-        Ok(input) => input,
-        Err(error) => return (Err(Fault::new("ValidationError", error)), None),
-    };
-
-    let (state, check) = (api.newest(), Check::of(operation, input));
-    let entry = check.to_audit(check.resources(&state, &stack.author.principal));
-    // A new user with the author's name must not lend the stack their permissions.
-    if stack.author.is_deleted(&state) {
-        return (
-            Err(Fault::new(
-                DENIED,
-                format!(
-                    "The stack acts as {}, which was deleted.",
-                    stack.author.identity()
-                ),
-            )),
-            Some(entry),
-        );
-    }
-    if let Err(denial) = check.authorize_as(&state, api.context.actor(&stack.author)) {
-        return (Err(Fault::new(DENIED, denial.message)), Some(entry));
-    }
-
-    let response = operation.call_json(api, check.input()).await;
-    let response =
-        response.map(|text| serde_json::from_str(&text).expect("responses are written as JSON"));
-    (response, check.is_audited().then_some(entry))
 }

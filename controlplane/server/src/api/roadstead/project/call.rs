@@ -1,16 +1,16 @@
 //! Calls an operation that deletes a resource of a project, on behalf of the current caller.
 
+use roadstead_core::Command;
 use roadstead_core::id::SecretName;
 use roadstead_core::state::schedule::ScheduleId;
-use roadstead_core::{Command, Rejection};
 use roadstead_proto::console::RemoveVolumeRequest;
-use roadstead_wire::json;
 use serde_json::Value;
 
+use crate::api::Api;
+use crate::api::local_client::LocalClient;
 use crate::api::roadstead::live::volumes;
-use crate::api::{Api, table};
 use crate::convert::name;
-use crate::error::{ApiError, fault};
+use crate::error::ApiError;
 
 #[derive(Debug)]
 pub(super) struct Call {
@@ -23,7 +23,7 @@ impl Call {
         api.require(self.action, &self.input)
     }
 
-    /// Runs the handler without checking permissions.
+    /// The pass has authorized the calls that do not use the client. It exempts the volumes of a preview.
     pub(super) async fn run(&self, api: &Api) -> Result<(), ApiError> {
         let cluster = name::cluster(self.input["cluster"].as_str());
         let name = self.input["name"].as_str().unwrap_or_default().to_owned();
@@ -48,14 +48,9 @@ impl Call {
                 api.command(Command::DeleteSecret { name, due: None }).await
             }
             action => {
-                let operation =
-                    table::find(action).expect("every other action is an AWS operation");
-                let input = json::parse(&self.input.to_string()).map_err(Rejection::invalid)?;
-                operation
-                    .call_json(api, &input)
-                    .await
-                    .map(drop)
-                    .map_err(|error| fault(&error.code, error.message))
+                // The deletion has one audit entry, which lists the changes of all its calls.
+                let client = LocalClient::new(api.clone());
+                client.call_json(action, &self.input).await.map(drop)
             }
         }
     }

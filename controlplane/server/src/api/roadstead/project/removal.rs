@@ -21,7 +21,7 @@ use crate::access::audit;
 use crate::actions::trail::recording;
 use crate::api::{Api, table};
 use crate::convert::{given, mirror, name};
-use crate::error::{ApiError, DENIED, fault};
+use crate::error::{ApiError, denied};
 use crate::jobs::{Job, JobError, Step};
 use crate::{actions, clock, trace};
 use pass::{Outcome, Pass};
@@ -293,12 +293,8 @@ async fn take_step(api: Api, id: &ProjectId, removal: &Arc<Removal>) -> Result<O
             ..Outcome::default()
         });
     }
-    if removal.author.is_deleted(&state) {
-        return Err(fault(
-            DENIED,
-            "its author was deleted; run `ctl down` again",
-        ));
-    }
+    api.check_author()
+        .map_err(|error| denied(format!("{}; run `ctl down` again", error.into_message())))?;
     api.require(
         "roadstead:DeleteProject",
         &serde_json::json!({"cluster": id.cluster.as_str()}),

@@ -29,8 +29,8 @@ pub(super) async fn action(
 ) -> Result<Bytes, Status> {
     // Tags come first, so that the tasks of a new deployment inherit them.
     if let Action::WithTags(inner, tags) = action {
-        for call in tags.calls() {
-            client.call_json(call).await?;
+        for (operation, input) in tags.calls() {
+            client.call_json(operation, &input).await?;
         }
         action = *inner;
     }
@@ -39,7 +39,8 @@ pub(super) async fn action(
             let (policy, alarm) = (client.find(policy).await?, client.find(put.query()).await?);
             put.invoke(&policy, &alarm);
         }
-        client.call_json(put.call()).await?;
+        let (operation, input) = put.call();
+        client.call_json(operation, &input).await?;
     }
     // A secret would create the sealing key, and a job may fit on a host only later.
     let only_authorizes =

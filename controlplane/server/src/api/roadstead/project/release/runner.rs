@@ -25,7 +25,7 @@ use crate::access::audit;
 use crate::actions::trail::{Changes, recording};
 use crate::api::Api;
 use crate::api::roadstead::client::{Client, invalid, is_transient};
-use crate::error::{ApiError, DENIED, fault};
+use crate::error::ApiError;
 use crate::jobs::JobError;
 use crate::jobs::releases::Decision;
 use crate::store::document;
@@ -131,7 +131,8 @@ impl Runner<'_> {
                     ),
                     at: clock::now(),
                 };
-                self.check_author(client).map_err(failed)?;
+                let checked = client.api.check_author();
+                checked.map_err(|error| failed(error.into()))?;
                 return self.commit(client, stop).await.map_err(failed);
             }
             Next::Record(progress) => progress.clone(),
@@ -190,7 +191,7 @@ impl Runner<'_> {
     ) -> Result<Option<bytes::Bytes>, Status> {
         let (state, id) = (client.api.newest(), &self.release.id);
         info!(action = step.verb.name(), kind = %step.kind, name = step.name, "applying a step");
-        self.check_author(client)?;
+        client.api.check_author()?;
         let mut action = stored_action(&client.api, step).await?;
         action.pin(&|family| {
             let registration = self
@@ -248,7 +249,7 @@ impl Runner<'_> {
 
     async fn plan_rollback(&self, client: &Client, failure: Failure) -> Result<Progress, Status> {
         let (state, id) = (client.api.newest(), &self.release.id);
-        self.check_author(client)?;
+        client.api.check_author()?;
         let undo = rollback::after_failure(&state, self.release);
         // The old tasks have never stopped using the earlier secrets, so no credential returns.
         let variables = variables::undo(&state, &undo.releases, true);
@@ -274,19 +275,6 @@ impl Runner<'_> {
                 .collect(),
             exemptions: undo.exemptions,
         })
-    }
-
-    /// A new user with the author's name must not lend the release their permissions.
-    fn check_author(&self, client: &Client) -> Result<(), Status> {
-        let author = &self.release.author;
-        if author.is_deleted(&client.api.newest()) {
-            return Err(fault(
-                DENIED,
-                format!("the release's author {} was deleted", author.identity()),
-            )
-            .into());
-        }
-        Ok(())
     }
 
     async fn edit_record(

@@ -10,14 +10,14 @@ use roadstead_core::state::document::project::{Project, Resource, ResourceKind a
 use roadstead_core::state::release::{Declarations, ProjectId, ReleaseChange};
 use roadstead_core::volumes::secrets;
 use roadstead_project::variables::container::secret_name;
-use roadstead_wire::Fault;
+use roadstead_wire::{ErrorKind, Fault};
 
 use super::super::inventory::Inventory;
 use super::permissions::{authorize, may_remain};
 use crate::api::Api;
 use crate::clock;
 use crate::convert::mirror;
-use crate::error::{ApiError, fault};
+use crate::error::ApiError;
 use crate::store::document;
 
 /// Limits the size of one write.
@@ -201,8 +201,9 @@ impl<'a> Pass<'a> {
             }
             match Box::pin(call.run(self.api)).await.map_err(Fault::from) {
                 Ok(()) => *budget -= 1,
-                Err(error) if error.status.is_server_error() || resource.kind <= Kind::Task => {
-                    return Err(fault(&error.code, describe(resource, &error.message)));
+                Err(error) if error.kind == ErrorKind::Transient || resource.kind <= Kind::Task => {
+                    let message = describe(resource, &error.message);
+                    return Err(Fault { message, ..error }.into());
                 }
                 Err(error) => return Ok(Deletion::Kept(error.message)),
             }
