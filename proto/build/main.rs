@@ -25,6 +25,7 @@ const FILES: &[&str] = &[
     "v1/iam.proto",
     "v1/actions.proto",
     "v1/scaling.proto",
+    "v1/terraform.proto",
     "v1/network.proto",
     "v1/console.proto",
     "v1/agent.proto",
@@ -51,7 +52,8 @@ const FILES: &[&str] = &[
 ];
 
 /// Messages that contain a secret. `src/secret.rs` implements a redacting `Debug` for them.
-const SECRET: [&str; 30] = [
+const SECRET: [&str; 31] = [
+    "roadstead.console.v1.PlannedCall",
     "roadstead.agent.v1.VolumeJobSpec",
     "roadstead.agent.v1.RepositoryAccess",
     "roadstead.agent.v1.BucketAccess",

@@ -35,6 +35,7 @@ shows_only! {
     crate::console::PutOperatorResponse { operator }
     crate::console::PutLoginProviderRequest { issuer }
     crate::console::PutBackupScheduleRequest { destination }
+    crate::console::PlannedCall { action }
     crate::console::BackupPart { name }
     crate::console::PutChannelRequest { name }
     crate::console::PutChannelResponse { channel }

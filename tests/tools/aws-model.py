@@ -2,7 +2,7 @@
 """Writes what AWS's services take, out of botocore's model: names of operations and of the members of their requests.
 
     pip install --no-deps --target DIRECTORY botocore==VERSION
-    PYTHONPATH=DIRECTORY tests/tools/aws-model.py > controlplane/server/src/front/aws/compatibility/model.json
+    PYTHONPATH=DIRECTORY tests/tools/aws-model.py > controlplane/project/src/terraform/model.json
 
 docs/reference/aws-compatibility.md compares it with what Roadstead serves. Of Amazon EC2 only operations on what is there have their members.
 """

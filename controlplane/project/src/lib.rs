@@ -9,6 +9,7 @@
 //! Each module imports only from the rows below its own. `tests/layers` checks the code against this map:
 //!
 //! ```text
+//! terraform                             the API calls that the apply of a Terraform plan would make
 //! steps  record                         the stored steps of a release; the project's list of resources
 //! rollback  site                        the specification that undoes a release; the listeners and restrictions of host names
 //! plan                                  the changes between the desired and the current state
@@ -39,6 +40,7 @@ pub mod source;
 pub mod spec;
 pub mod steps;
 pub mod storage;
+pub mod terraform;
 pub mod variables;
 
 pub use action::Action;

@@ -34,6 +34,7 @@ pub struct Problem {
     /// Empty for the file as a whole.
     path: String,
     what: String,
+    is_unsupported: bool,
 }
 
 impl Problem {
@@ -43,7 +44,14 @@ impl Problem {
         Self {
             path: path.into(),
             what: what.into(),
+            is_unsupported: false,
         }
+    }
+
+    /// Returns whether the request turns on a field that its type does not support, as opposed to having a malformed value.
+    #[must_use]
+    pub fn is_unsupported(&self) -> bool {
+        self.is_unsupported
     }
 
     /// Prefixes the error's path with `path`.
@@ -54,7 +62,10 @@ impl Problem {
         } else {
             "."
         };
-        Self::new(format!("{path}{dot}{}", self.path), self.what)
+        Self {
+            path: format!("{path}{dot}{}", self.path),
+            ..self
+        }
     }
 }
 
@@ -72,18 +83,6 @@ impl fmt::Display for Problem {
 /// # Errors
 /// Returns all invalid values. A message's own errors come before those nested in its fields.
 pub fn read<T: DeserializeOwned>(value: &Value) -> Result<T, Vec<Problem>> {
-    read_with(value, false)
-}
-
-/// Like [`read`], but skips the fields that ECS does not have, as AWS's SDKs do.
-///
-/// # Errors
-/// Returns all invalid values and unsupported fields.
-pub fn read_known<T: DeserializeOwned>(value: &Value) -> Result<T, Vec<Problem>> {
-    read_with(value, true)
-}
-
-fn read_with<T: DeserializeOwned>(value: &Value, skips_unknown: bool) -> Result<T, Vec<Problem>> {
     let problems = RefCell::default();
     let read = T::deserialize(Reader {
         value,
@@ -92,7 +91,6 @@ fn read_with<T: DeserializeOwned>(value: &Value, skips_unknown: bool) -> Result<
         verbatim: false,
         is_environment: false,
         words: "",
-        skips_unknown,
         problems: &problems,
     });
     let problems = problems.into_inner();
@@ -104,10 +102,7 @@ fn read_with<T: DeserializeOwned>(value: &Value, skips_unknown: bool) -> Result<
 
 /// Returns the most specific problems. This is separate from [`read`], which is compiled once for each request type.
 fn innermost(mut problems: Vec<Problem>, error: Option<Error>) -> Vec<Problem> {
-    problems.extend(error.map(|error| Problem {
-        path: String::new(),
-        what: error.to_string(),
-    }));
+    problems.extend(error.map(|error| Problem::new("", error.to_string())));
     // Prefer an error in a nested field to one in its parent.
     let all = problems.clone();
     problems.retain(|outer| {
@@ -150,20 +145,26 @@ struct Reader<'a> {
     is_environment: bool,
     /// The words that the value, or each of its items, may have in any letter case.
     words: &'static str,
-    skips_unknown: bool,
     problems: &'a RefCell<Vec<Problem>>,
 }
 
 impl<'a> Reader<'a> {
     fn note(&self, path: &str, what: impl Into<String>) {
-        let mut problems = self.problems.borrow_mut();
-        if problems.len() >= MAX_PROBLEMS {
-            return;
-        }
-        problems.push(Problem {
-            path: path.to_owned(),
-            what: what.into(),
+        self.push(Problem::new(path, what));
+    }
+
+    fn note_unsupported(&self, path: &str, what: impl Into<String>, value: &Value) {
+        self.push(Problem {
+            is_unsupported: !value.is_off(),
+            ..Problem::new(path, what)
         });
+    }
+
+    fn push(&self, problem: Problem) {
+        let mut problems = self.problems.borrow_mut();
+        if problems.len() < MAX_PROBLEMS {
+            problems.push(problem);
+        }
     }
 
     fn misfit(&self, expected: &str) {
@@ -190,7 +191,6 @@ impl<'a> Reader<'a> {
             verbatim: self.verbatim,
             is_environment: false,
             words: self.words,
-            skips_unknown: self.skips_unknown,
             problems: self.problems,
         }
     }
@@ -317,7 +317,7 @@ impl<'a> Reader<'a> {
             }
             let unsupported = unsupported::why(message, name);
             if let Some(why) = unsupported {
-                self.note(&path, why);
+                self.note_unsupported(&path, why, value);
             }
             match fields.iter().find(same) {
                 Some(field) if known.iter().any(|(other, _)| other == field) => {
@@ -333,8 +333,8 @@ impl<'a> Reader<'a> {
                 }
                 None if defaults::is_neutral_value(name, value) => {}
                 None if self.around.is_empty() && defaults::is_neutral_field(name) => {}
-                None if unsupported.is_none() && !self.skips_unknown => {
-                    self.note(&path, self.unknown(name, fields));
+                None if unsupported.is_none() => {
+                    self.note_unsupported(&path, self.unknown(name, fields), value);
                 }
                 None => {}
             }

@@ -42,8 +42,8 @@ Examples:
     },
     /// Check a Terraform plan before you apply it.
     ///
-    /// Lists the settings that Roadstead rejects or ignores, the resources that must stay in AWS, the tasks that no host can run, and the
-    /// values that are not known before the apply. Nothing is changed. Exits with code 1 if the apply would stop, or a task cannot run.
+    /// Makes the plan's requests in a dry run. Lists the settings that Roadstead rejects or ignores, the resources that must stay in AWS,
+    /// the tasks that no host can run, and everything that was not checked. Nothing is changed. Exits with code 1 if the apply would stop, or a task cannot run.
     #[command(after_help = "\
 Examples:
   terraform plan -out plan.bin && terraform show -json plan.bin | ctl plan terraform -

@@ -26,7 +26,9 @@ use crate::{Exception, Rejection, Timestamp};
 pub use blob::{Blob, BlobId, Link, Location};
 pub use image::{Child, Image};
 pub(crate) use name::canonical_address;
-pub use name::{Digest, ImageName, Reference, check_address, check_repository_name, is_at_ecr};
+pub use name::{
+    Digest, ImageName, Reference, check_address, check_repository_name, is_at_ecr, may_be_in_aws,
+};
 pub use scan::{Advisories, Scan, Severity};
 pub use settings::{Bucket, CacheRule, RegistrySettings};
 pub use users::{User, Users};

@@ -30,6 +30,7 @@ pub(super) mod registry;
 pub(super) mod scaling;
 pub(super) mod schedule;
 pub(super) mod settings;
+mod terraform;
 mod transact;
 mod volume;
 
@@ -64,6 +65,7 @@ pub(super) static OPERATIONS: &[Sections] = &[
     scaling::OPERATIONS,
     schedule::OPERATIONS,
     settings::OPERATIONS,
+    terraform::OPERATIONS,
     transact::OPERATIONS,
     volume::OPERATIONS,
 ];

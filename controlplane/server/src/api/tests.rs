@@ -37,6 +37,7 @@ mod shared_ports;
 mod stacks;
 mod stored_resources;
 mod tasks;
+mod terraform;
 mod tls_policies;
 mod transactions;
 mod unreadable;

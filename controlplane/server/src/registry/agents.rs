@@ -14,7 +14,7 @@ use roadstead_core::state::document;
 use roadstead_core::state::document::repository::Repository;
 use roadstead_core::state::join::Role;
 use roadstead_core::state::keys::{ReleaseKey, ServiceKey};
-use roadstead_core::state::registry::{Blob, Digest, ImageName, Location, is_at_ecr};
+use roadstead_core::state::registry::{Blob, Digest, ImageName, Location, may_be_in_aws};
 use roadstead_core::state::service::{DeploymentChange, PrefetchChange};
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
 use roadstead_proto::agent::blobs_server::Blobs;
@@ -117,7 +117,7 @@ impl AgentRegistryService {
             .is_ok_and(|contents| contents.image(&name.reference).is_ok());
         let demands_keys = document::find::<Repository>(&state, &name.repository)?
             .is_some_and(|repository| repository.signing_keys.is_some());
-        if is_at_ecr(&written) && !is_here && !demands_keys {
+        if may_be_in_aws(&written) && !is_here && !demands_keys {
             return Ok(None);
         }
         let contents = contents?;

@@ -192,6 +192,12 @@ pub fn is_at_ecr(name: &str) -> bool {
     })
 }
 
+/// Returns whether Amazon ECR could have an image. AWS has no account with the default ID, which stacks put in image names.
+#[must_use]
+pub fn may_be_in_aws(name: &str) -> bool {
+    is_at_ecr(name) && !name.starts_with("000000000000.")
+}
+
 /// Normalizes Docker Hub's three hostnames to one.
 pub(crate) fn canonical_address(address: &str) -> &str {
     if ["registry-1.docker.io", "index.docker.io"].contains(&address) {
@@ -242,6 +248,13 @@ mod tests {
     use super::*;
     use crate::Timestamp;
     use crate::state::registry::CacheRule;
+
+    #[test]
+    fn an_image_of_the_default_account_is_never_looked_for_in_aws() {
+        let image = |account: &str| format!("{account}.dkr.ecr.us-east-1.amazonaws.com/web:7");
+        assert!(may_be_in_aws(&image("123456789012")));
+        assert!(!may_be_in_aws(&image("000000000000")));
+    }
 
     #[test]
     fn names_mean_this_registry_by_its_addresses_and_its_caches() {

@@ -21,6 +21,8 @@ use crate::error::ApiError;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Json {
     pub(crate) call: for<'a> fn(&'a Api, &'a Value) -> BoxFuture<'a, Result<String, Fault>>,
+    /// Reads a request without calling the handler.
+    pub(crate) problems: fn(&Value) -> Vec<Problem>,
     #[cfg(test)]
     pub(crate) request: fn() -> Shape,
 }
@@ -59,6 +61,7 @@ macro_rules! serve {
                     handler::to_json($handler(api, request).await)
                 })
             },
+            problems: |input| $crate::api::table::handler::request_problems($handler, input),
             #[cfg(test)]
             request: || $crate::api::table::handler::request_shape($handler),
         });
@@ -116,6 +119,13 @@ pub(in crate::api) fn to_json(
 
 fn unserializable(error: &serde_json::Error) -> Fault {
     Fault::new("InternalFailure", error.to_string()).with_status(StatusCode::INTERNAL_SERVER_ERROR)
+}
+
+pub(in crate::api) fn request_problems<'a, T: DeserializeOwned, F>(
+    _handler: impl Fn(&'a Api, T) -> F,
+    input: &Value,
+) -> Vec<Problem> {
+    request::read::<T>(input).err().unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -164,7 +164,7 @@ fn unset_fields(service: &str) -> String {
 }
 
 fn page() -> String {
-    let model: Model = serde_json::from_str(include_str!("compatibility/model.json"))
+    let model: Model = serde_json::from_str(roadstead_project::terraform::AWS_MODEL)
         .expect("tests/tools/aws-model.py writes valid JSON");
     let mut page = format!(
         "# AWS API compatibility

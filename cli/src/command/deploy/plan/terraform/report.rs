@@ -3,210 +3,183 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use roadstead_core::difference::{self, Difference};
+use roadstead_client::proto::console::{CheckPlanResponse, PlanFinding};
+use roadstead_core::difference;
 use serde::{Serialize, Serializer};
-
-use super::arguments::Switches;
-use super::plan::Resource;
+use serde_json::json;
 
 /// The text lists only this many resources for each cause.
 const MAX_LISTED: usize = 10;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
-pub(super) enum Outcome {
-    StaysInAws,
-    Rejected,
-    NeedsAcceptance,
-    NoHost,
-    Unknown,
-    NoEffect,
-}
+/// The outcomes with their headings, in the order of the report.
+const OUTCOMES: [(&str, &str); 6] = [
+    ("STAYS_IN_AWS", "Must stay in AWS"),
+    ("REJECTED", "Rejected"),
+    (
+        "NEEDS_ACCEPTANCE",
+        "Rejected until an admin accepts the difference",
+    ),
+    ("NO_HOST", "No host can run these tasks"),
+    ("UNKNOWN", "Not checked"),
+    ("NO_EFFECT", "Stored without effect"),
+];
 
-impl Outcome {
-    fn heading(self) -> &'static str {
-        match self {
-            Self::StaysInAws => "Must stay in AWS",
-            Self::Rejected => "Rejected",
-            Self::NeedsAcceptance => "Rejected until an admin accepts the difference",
-            Self::NoHost => "No host can run these tasks",
-            Self::Unknown => "Not known before the apply",
-            Self::NoEffect => "Stored without effect",
-        }
-    }
-}
-
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-struct Cause {
-    outcome: Outcome,
-    /// Its name in the table of differences.
-    difference: Option<&'static str>,
-    subject: &'static str,
-    message: String,
-}
-
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-struct Place {
-    address: String,
-    #[serde(skip_serializing_if = "String::is_empty")]
-    argument: String,
-}
-
-type Findings = BTreeMap<Cause, BTreeSet<Place>>;
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
 pub(super) struct Report {
-    checked_resources: usize,
-    #[serde(serialize_with = "as_list")]
-    findings: Findings,
-    #[serde(skip)]
-    accepted: BTreeSet<String>,
+    pub(super) checked_resources: usize,
+    pub(super) response: CheckPlanResponse,
 }
 
-fn as_list<S: Serializer>(findings: &Findings, serializer: S) -> Result<S::Ok, S::Error> {
-    #[derive(Serialize)]
-    struct Finding<'a> {
-        #[serde(flatten)]
-        cause: &'a Cause,
-        resources: &'a BTreeSet<Place>,
-    }
-    serializer.collect_seq(
-        findings
+impl Serialize for Report {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let causes = OUTCOMES
             .iter()
-            .map(|(cause, resources)| Finding { cause, resources }),
-    )
+            .flat_map(|(outcome, _)| self.causes(outcome));
+        let findings = Vec::from_iter(causes.map(|group| {
+            let places = group.iter().map(|place| PlanFinding {
+                address: place.address.clone(),
+                argument: place.argument.clone(),
+                ..PlanFinding::default()
+            });
+            json!({"outcome": group[0].outcome, "difference": group[0].difference, "subject": group[0].subject,
+                "message": group[0].message, "resources": Vec::from_iter(places)})
+        }));
+        json!({"checkedResources": self.checked_resources, "findings": findings})
+            .serialize(serializer)
+    }
 }
 
 impl Report {
-    pub(super) fn new(checked_resources: usize, switches: &Switches) -> Self {
-        Self {
-            checked_resources,
-            findings: Findings::new(),
-            accepted: switches.accepted.clone(),
+    fn with(&self, outcome: &str) -> impl Iterator<Item = &PlanFinding> {
+        let findings = self.response.findings.iter();
+        findings.filter(move |finding| finding.outcome() == outcome)
+    }
+
+    /// Returns the findings with an outcome, in one group for each cause.
+    fn causes(&self, outcome: &str) -> Vec<Vec<&PlanFinding>> {
+        let mut groups = BTreeMap::<_, Vec<_>>::new();
+        for finding in self.with(outcome) {
+            groups
+                .entry((finding.difference(), finding.message()))
+                .or_default()
+                .push(finding);
         }
+        groups.into_values().collect()
     }
 
-    /// `argument` is empty for the whole resource.
-    pub(super) fn add(
-        &mut self,
-        outcome: Outcome,
-        subject: &'static str,
-        message: &str,
-        resource: &Resource,
-        argument: &str,
-    ) {
-        let cause = Cause {
-            outcome,
-            difference: None,
-            subject,
-            message: message.to_owned(),
-        };
-        self.insert(cause, resource, argument);
-    }
-
-    pub(super) fn add_difference(
-        &mut self,
-        outcome: Outcome,
-        difference: &Difference,
-        resource: &Resource,
-        argument: &str,
-    ) {
-        let cause = Cause {
-            outcome,
-            difference: Some(difference.name),
-            subject: difference.subject,
-            message: difference.explanation(),
-        };
-        self.insert(cause, resource, argument);
-    }
-
-    fn insert(&mut self, cause: Cause, resource: &Resource, argument: &str) {
-        self.findings.entry(cause).or_default().insert(Place {
-            address: resource.address.clone(),
-            argument: argument.to_owned(),
-        });
-    }
-
-    fn count(&self, outcomes: &[Outcome]) -> usize {
-        let findings = self
-            .findings
-            .iter()
-            .filter(|(cause, _)| outcomes.contains(&cause.outcome));
-        BTreeSet::from_iter(
-            findings
-                .flat_map(|(_, places)| places)
-                .map(|place| &place.address),
-        )
-        .len()
+    fn count(&self, outcomes: &[&str]) -> usize {
+        let findings = outcomes.iter().flat_map(|outcome| self.with(outcome));
+        BTreeSet::from_iter(findings.map(PlanFinding::address)).len()
     }
 
     /// Returns the error of a plan that would stop, or whose tasks would not start.
     pub(super) fn failure(&self) -> Option<String> {
-        let stops = self.count(&[
-            Outcome::StaysInAws,
-            Outcome::Rejected,
-            Outcome::NeedsAcceptance,
-        ]);
-        match (stops, self.count(&[Outcome::NoHost])) {
+        let stops = self.count(&["STAYS_IN_AWS", "REJECTED", "NEEDS_ACCEPTANCE"]);
+        let total = self.checked_resources;
+        match (stops, self.count(&["NO_HOST"])) {
             (0, 0) => None,
             (0, tasks) => Some(format!(
                 "the apply would succeed, but no host can run {tasks} of its task definitions"
             )),
             (stops, _) => Some(format!(
-                "the apply would stop at {stops} of {} resources",
-                self.checked_resources
+                "the apply would stop at {stops} of {total} resources"
             )),
         }
     }
 
     pub(super) fn render(&self) -> String {
-        let (mut text, mut heading) = (String::new(), None);
-        for (cause, places) in &self.findings {
-            if heading.replace(cause.outcome) != Some(cause.outcome) {
-                let _ = writeln!(text, "{}:", cause.outcome.heading());
+        let mut text = String::new();
+        for (outcome, heading) in OUTCOMES {
+            for (index, group) in self.causes(outcome).iter().enumerate() {
+                if index == 0 {
+                    let _ = writeln!(text, "{heading}:");
+                }
+                render_cause(group, &mut text);
             }
-
-            let name = cause
-                .difference
-                .map(|name| format!(" ({name})"))
-                .unwrap_or_default();
-            let _ = writeln!(text, "  {}{name}\n    {}", cause.subject, cause.message);
-            for Place { address, argument } in places.iter().take(MAX_LISTED) {
-                let separator = if argument.is_empty() { "" } else { ": " };
-                let _ = writeln!(text, "    - {address}{separator}{argument}");
-            }
-            if places.len() > MAX_LISTED {
-                let _ = writeln!(
-                    text,
-                    "    - and {} more; `--output json` lists all",
-                    places.len() - MAX_LISTED
-                );
-            }
-            text.push('\n');
         }
 
-        let missing = self
-            .findings
-            .keys()
-            .filter(|cause| cause.outcome == Outcome::NeedsAcceptance);
-        let mut missing = missing.filter_map(|cause| cause.difference).peekable();
-        if missing.peek().is_some() {
-            let command =
-                difference::acceptance(missing.chain(self.accepted.iter().map(String::as_str)));
+        let missing = Vec::from_iter(self.with("NEEDS_ACCEPTANCE").map(PlanFinding::difference));
+        if !missing.is_empty() {
+            let accepted = self.response.accepted_differences.iter();
+            let command = difference::acceptance(accepted.map(String::as_str).chain(missing));
             let _ = writeln!(
                 text,
                 "To store those settings without their effect, run {command}."
             );
         }
-        let verdict = if self.failure().is_none() {
-            " Nothing known stops the apply."
-        } else {
-            ""
+
+        let _ = write!(text, "Checked {} resources.", self.checked_resources);
+        if self.failure().is_none() {
+            text += " Nothing known stops the apply.";
+        }
+        text
+    }
+}
+
+fn render_cause(group: &[&PlanFinding], text: &mut String) {
+    let cause = group[0];
+    let name = cause.difference.as_ref();
+    let name = name.map_or_else(String::new, |name| format!(" ({name})"));
+    let _ = writeln!(text, "  {}{name}\n    {}", cause.subject(), cause.message());
+
+    for place in group.iter().take(MAX_LISTED) {
+        let (address, argument) = (place.address(), place.argument());
+        let separator = if argument.is_empty() { "" } else { ": " };
+        let _ = writeln!(text, "    - {address}{separator}{argument}");
+    }
+    if let more @ 1.. = group.len().saturating_sub(MAX_LISTED) {
+        let _ = writeln!(text, "    - and {more} more; `--output json` lists all");
+    }
+    text.push('\n');
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_report_groups_resources_by_cause_and_gives_one_command() {
+        let finding = |address: &str, outcome: &str, difference: Option<&str>| json!({"address": address, "outcome": outcome, "difference": difference, "subject": "things", "message": "Why."});
+        let findings = [
+            finding("aws_x.a", "UNKNOWN", None),
+            finding(
+                "aws_efs_file_system.a",
+                "NEEDS_ACCEPTANCE",
+                Some("encryption-at-rest"),
+            ),
+            finding(
+                "aws_efs_file_system.b",
+                "NEEDS_ACCEPTANCE",
+                Some("encryption-at-rest"),
+            ),
+        ];
+        let response = json!({"findings": findings, "acceptedDifferences": ["efs-backups"]});
+        let report = Report {
+            checked_resources: 3,
+            response: serde_json::from_value(response).unwrap(),
         };
-        format!(
-            "{text}Checked {} resources.{verdict}",
-            self.checked_resources
-        )
+        assert_eq!(
+            json!(report)["findings"][1],
+            json!({"outcome": "UNKNOWN", "difference": null, "subject": "things", "message": "Why.", "resources": [{"address": "aws_x.a"}]})
+        );
+
+        assert_eq!(
+            report.failure().unwrap(),
+            "the apply would stop at 2 of 3 resources"
+        );
+        expect_test::expect![[r#"
+            Rejected until an admin accepts the difference:
+              things (encryption-at-rest)
+                Why.
+                - aws_efs_file_system.a
+                - aws_efs_file_system.b
+
+            Not checked:
+              things
+                Why.
+                - aws_x.a
+
+            To store those settings without their effect, run `ctl setting set accept-differences efs-backups,encryption-at-rest`.
+            Checked 3 resources."#]]
+        .assert_eq(&report.render());
     }
 }

@@ -15,11 +15,12 @@ use roadstead_stack::template::Template;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{binding, invalid, runner, storage, validation};
+use super::{binding, invalid, storage, validation};
 use crate::access::infrastructure;
 use crate::api::Api;
 use crate::api::aws::ec2::zone;
 use crate::api::aws::staging;
+use crate::api::local_client::LocalClient;
 use crate::convert::tag::Tags;
 use crate::error::{ApiError, denied, fault};
 use crate::{clock, id};
@@ -365,10 +366,9 @@ async fn read_parameter(
     name: &str,
     path: &str,
 ) -> Result<String, ApiError> {
-    let api = api.for_stack(stack);
-    let response = runner::call(&api, stack, "ssm:GetParameters", &json!({"Names": [path]}))
-        .await
-        .0?;
+    let client = LocalClient::new(api.for_stack(stack));
+    let request = json!({"Names": [path]});
+    let response = client.call_json("ssm:GetParameters", &request).await?;
 
     let parameter = &response["Parameters"][0];
     match parameter["Value"].as_str() {

@@ -46,6 +46,10 @@ pub(super) async fn host(api: &Api, state: &ClusterState) -> Result<String, ApiE
 }
 
 pub(super) async fn own_host(api: &Api) -> Result<String, ApiError> {
+    // The registry records each address that it gives out, and the check of a plan must change nothing.
+    if api.is_dry_run() && api.context.is_terraform {
+        return Ok("registry.invalid".to_owned());
+    }
     api.services
         .registry
         .address(&api.context.caller, without_scheme(&api.context.address))

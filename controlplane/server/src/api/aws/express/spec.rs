@@ -370,6 +370,6 @@ fn set(field: &mut Value, value: Value) {
 
 /// Reads a request as the API does, which drops empty values and the read-only fields of a description.
 fn read<T: DeserializeOwned>(request: &Value) -> Result<T, ApiError> {
-    let input = roadstead_wire::json::parse(&request.to_string()).map_err(Rejection::invalid)?;
+    let input = roadstead_wire::json::from_serde(request).map_err(Rejection::invalid)?;
     Ok(handler::parse(&input, handler::aws_problems)?)
 }

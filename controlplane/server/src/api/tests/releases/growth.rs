@@ -50,6 +50,8 @@ const WHOLE_LISTS: &[&str] = &[
     "roadstead:ListProjects",
     // It simulates the whole cluster.
     "roadstead:Plan",
+    // Like `ctl doctor`, it looks for settings without effect in all resources.
+    "roadstead:CheckPlan",
 ];
 
 #[derive(Debug, Clone, Copy)]

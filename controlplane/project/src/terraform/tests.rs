@@ -1,0 +1,130 @@
+use serde_json::{Value, json};
+
+use super::translate;
+
+fn creation(address: &str, after: &Value, unknown: &Value) -> Value {
+    let kind = address.split('.').find(|part| part.starts_with("aws_"));
+    json!({"address": address, "type": kind, "change": {"actions": ["create"], "after": after, "after_unknown": unknown}})
+}
+
+fn plan(changes: &[Value], module: &Value) -> String {
+    json!({"planned_values": {}, "resource_changes": changes, "configuration": {"root_module": module}}).to_string()
+}
+
+/// Returns the first request of the last resource, and its unknown arguments.
+fn request(changes: &[Value], module: &Value) -> (Value, Vec<String>) {
+    let mut request = translate(&plan(changes, module), &[]).unwrap();
+    let resource = request.resources.pop().unwrap();
+    let input = resource.calls[0].input().parse().unwrap();
+    (input, resource.unknown_arguments)
+}
+
+#[test]
+fn arguments_get_the_names_and_shapes_of_their_fields() {
+    let after = json!({
+        "name": "web", "wait_for_steady_state": true, "enable_execute_command": false, "tags": {"team": "a"},
+        "network_configuration": [{"subnets": ["a"], "security_groups": null, "assign_public_ip": true}],
+        "load_balancer": [{"container_name": "app", "container_port": 80, "elb_name": ""}],
+    });
+    let changes = [creation(
+        "aws_ecs_service.a",
+        &after,
+        &json!({"cluster": true}),
+    )];
+
+    let expected = json!({
+        "serviceName": "web", "desiredCount": 0, "tags": [{"key": "team", "value": "a"}],
+        "networkConfiguration": {"awsvpcConfiguration": {"subnets": ["a"], "assignPublicIp": "ENABLED"}},
+        "loadBalancers": [{"containerName": "app", "containerPort": 80}],
+    });
+    assert_eq!(request(&changes, &json!({})), (expected, Vec::new()));
+}
+
+#[test]
+fn containers_lose_only_the_fields_that_the_provider_drops() {
+    let containers = json!([{"name": "web", "essential": false, "comment": "ours"}]);
+    let after = json!({"family": "web", "container_definitions": containers.to_string()});
+    let changes = [creation("aws_ecs_task_definition.a", &after, &json!({}))];
+
+    let (input, _) = request(&changes, &json!({}));
+    assert_eq!(
+        input["containerDefinitions"],
+        json!([{"name": "web", "essential": false}])
+    );
+}
+
+#[test]
+fn an_unknown_value_is_traced_through_the_variables_of_modules() {
+    let address = r#"module.app["a]\"b"].aws_cloudwatch_log_group.this[0]"#;
+    let changes = [
+        creation(address, &json!({"name": "a"}), &json!({"kms_key_id": true})),
+        creation("aws_kms_key.logs[0]", &json!({}), &json!({"arn": true})),
+    ];
+    let with = |references: Value| {
+        let block = json!({"address": "aws_cloudwatch_log_group.this", "expressions": {"kms_key_id": {"references": ["var.key"]}}});
+        let call = json!({"expressions": {"key": {"references": references}}, "module": {"resources": [block]}});
+        let (input, unknown) = request(&changes, &json!({"module_calls": {"app": call}}));
+        (input["kmsKeyId"].clone(), unknown)
+    };
+
+    let key = json!([
+        "aws_kms_key.logs[0].arn",
+        "aws_kms_key.logs[0]",
+        "aws_kms_key.logs"
+    ]);
+    assert_eq!(
+        with(key),
+        (json!({"$ref": "aws_kms_key.logs[0].arn"}), Vec::new())
+    );
+    assert_eq!(
+        with(json!(["local.key"])),
+        (Value::Null, vec!["kms_key_id".to_owned()])
+    );
+    assert_eq!(with(json!(["var.unset"])), (Value::Null, Vec::new()));
+}
+
+#[test]
+fn the_values_of_other_services_and_of_parameters_are_not_sent() {
+    let changes = [
+        creation(
+            "aws_db_instance.a",
+            &json!({"password": "hunter2"}),
+            &json!({}),
+        ),
+        creation(
+            "aws_ssm_parameter.a",
+            &json!({"name": "a", "value": "hunter2"}),
+            &json!({}),
+        ),
+        creation("aws_vpc.a", &json!({}), &json!({})),
+    ];
+    let module =
+        json!({"resources": [{"address": "aws_vpc.a", "provider_config_key": "aws.amazon"}]});
+    let request = translate(&plan(&changes, &module), &["aws.amazon".to_owned()]).unwrap();
+
+    assert_eq!(request.resources.len(), 2);
+    assert!(!json!(request).to_string().contains("hunter2"));
+}
+
+#[test]
+fn other_input_is_an_error_that_names_the_next_step() {
+    let deep = format!(r#"{{"resource_changes": {}"#, "[".repeat(1000));
+    for (text, skipped, expected) in [
+        ("PK\u{3}", None, "terraform show -json"),
+        (&deep, None, "recursion limit"),
+        (r#"{"values": {}}"#, None, "is not a plan"),
+        (
+            r#"{"planned_values": {}, "errored": true}"#,
+            None,
+            "incomplete",
+        ),
+        (
+            r#"{"planned_values": {}}"#,
+            Some("aws.typo".to_owned()),
+            "no provider aws.typo",
+        ),
+    ] {
+        let error = translate(text, skipped.as_slice()).unwrap_err();
+        assert!(error.contains(expected), "{error}");
+    }
+}
