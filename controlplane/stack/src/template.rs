@@ -1,6 +1,6 @@
 //! Parses a template in JSON or YAML, and checks its outline.
 
-use roadstead_wire::json::{self, Value as Parsed};
+use roadstead_wire::json::Value as Parsed;
 use roadstead_wire::yaml;
 use serde_json::{Map, Value};
 
@@ -31,13 +31,7 @@ impl Template {
             ));
         }
 
-        let source = source.trim_start_matches('\u{feff}');
-        let parsed = if json::begins(source) {
-            // YAML's flow style begins like JSON.
-            json::parse(source).or_else(|error| yaml::parse_template(source).map_err(|_| error))
-        } else {
-            yaml::parse_template(source)
-        };
+        let parsed = yaml::parse_template(source);
         let template = Self(convert(parsed.map_err(Invalid)?)?);
 
         if !template.0["Transform"].is_null() {
@@ -165,7 +159,7 @@ fn check_fields(entry: &Value, known: &str) -> Result<(), Invalid> {
     }
 }
 
-/// Drops null fields. A number that would change its spelling, such as `1.10`, becomes a string.
+/// Drops null fields. As in AWS, the last of two equal keys counts. A number that would change its spelling, such as `1.10`, becomes a string.
 fn convert(parsed: Parsed) -> Result<Value, Invalid> {
     Ok(match parsed {
         Parsed::Null => Value::Null,
@@ -189,11 +183,6 @@ fn convert(parsed: Parsed) -> Result<Value, Invalid> {
                 .into_iter()
                 .filter(|(_, value)| *value != Parsed::Null)
             {
-                if fields.contains_key(&name) {
-                    return Err(invalid!(
-                        "the key '{name:.100}' appears twice in one mapping"
-                    ));
-                }
                 fields.insert(name, convert(value)?);
             }
             fields.into()

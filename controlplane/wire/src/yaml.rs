@@ -1,13 +1,13 @@
 //! Parses YAML into the same `Value` type as JSON, with the anchors and merge keys that Compose files use.
 //!
 //! Numbers keep their source text. Scalars that are special only in YAML 1.1, such as `yes` and `22:22`, are strings.
+//! As in libyaml, which AWS's tools and Compose follow, indentation does not matter inside brackets and quotes. JSON is valid YAML.
 
 pub mod compose;
-mod repair;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use saphyr_parser::{Event, Marker, Parser, ScalarStyle, Tag};
+use granit_parser::{Event, Marker, Parser, ScalarStyle, Tag};
 
 use crate::json::{MAX_NESTING_DEPTH, Value};
 
@@ -15,6 +15,8 @@ use crate::json::{MAX_NESTING_DEPTH, Value};
 const MAX_REPEATED: usize = 8 << 20;
 /// The per-value overhead in bytes, in addition to its text.
 const VALUE: usize = 32;
+/// The handle of tags such as `!!str`.
+const STANDARD_TAGS: &str = "tag:yaml.org,2002:";
 
 /// Parses a single-document file.
 ///
@@ -30,9 +32,7 @@ pub fn parse(text: &str) -> Result<Value, String> {
 /// # Errors
 /// Reports an error with its line and column.
 pub fn parse_template(text: &str) -> Result<Value, String> {
-    let mut documents = parse_documents(text, Dialect::Template).or_else(|error| {
-        parse_documents(&repair::repair(text), Dialect::Template).map_err(|_| error)
-    })?;
+    let mut documents = parse_documents(text, Dialect::Template)?;
     Ok(documents.pop().unwrap_or(Value::Null))
 }
 
@@ -47,7 +47,7 @@ enum Dialect {
 /// The functions that have a short tag.
 const FUNCTIONS: &str = "Ref Condition Fn::And Fn::Base64 Fn::Cidr Fn::Equals Fn::FindInMap Fn::GetAtt Fn::GetAZs Fn::If \
     Fn::ImportValue Fn::Join Fn::Not Fn::Or Fn::Select Fn::Split Fn::Sub Fn::Transform Fn::Contains Fn::EachMemberEquals \
-    Fn::EachMemberIn";
+    Fn::EachMemberIn Fn::GetStackOutput Fn::Length Fn::ToJsonString";
 
 impl Dialect {
     /// Returns the key of the mapping in which a value with this tag is wrapped.
@@ -55,9 +55,9 @@ impl Dialect {
         match self {
             Self::Standard => None,
             Self::Compose => compose::tag_key(tag),
-            Self::Template => FUNCTIONS
-                .split(' ')
-                .find(|name| tag.handle == "!" && name.trim_start_matches("Fn::") == tag.suffix),
+            Self::Template => FUNCTIONS.split(' ').find(|name| {
+                tag.handle() == "!" && name.trim_start_matches("Fn::") == tag.suffix()
+            }),
         }
     }
 }
@@ -68,7 +68,7 @@ fn parse_documents(text: &str, dialect: Dialect) -> Result<Vec<Value>, String> {
         ..Builder::default()
     };
     for event in Parser::new_from_str(text) {
-        let (event, span) = event.map_err(|error| at(error.marker(), error.info()))?;
+        let (event, span) = event.map_err(|error| at(error.marker(), &error.info()))?;
         builder.take(event).map_err(|what| at(&span.start, &what))?;
     }
     Ok(builder.documents)
@@ -99,12 +99,13 @@ struct Builder {
 impl Builder {
     fn take(&mut self, event: Event<'_>) -> Result<(), String> {
         match event {
-            Event::Nothing
-            | Event::StreamStart
-            | Event::StreamEnd
-            | Event::DocumentStart(_)
-            | Event::DocumentEnd => Ok(()),
-            Event::Scalar(text, style, anchor, tag) => {
+            Event::Scalar {
+                value: text,
+                style,
+                anchor_id,
+                tag,
+                ..
+            } => {
                 let value = match self.dialect {
                     Dialect::Standard => scalar(&text, style, tag.as_deref())?,
                     Dialect::Compose => compose::scalar(&text, style, tag.as_deref())?,
@@ -115,15 +116,15 @@ impl Builder {
                         }
                     }
                 };
-                self.add(anchor, value)
+                self.add(anchor_id, value)
             }
-            Event::SequenceStart(anchor, tag) => {
-                self.begin(anchor, tag.as_deref(), Open::List(Vec::new()))
+            Event::SequenceStart { anchor_id, tag, .. } => {
+                self.begin(anchor_id, tag.as_deref(), Open::List(Vec::new()))
             }
-            Event::MappingStart(anchor, tag) => {
-                self.begin(anchor, tag.as_deref(), Open::Members(Vec::new(), None))
+            Event::MappingStart { anchor_id, tag, .. } => {
+                self.begin(anchor_id, tag.as_deref(), Open::Members(Vec::new(), None))
             }
-            Event::SequenceEnd | Event::MappingEnd => match self.open.pop() {
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => match self.open.pop() {
                 Some((anchor, tag, Open::List(values))) => {
                     self.add(anchor, compose::wrap(tag, Value::List(values)))
                 }
@@ -132,8 +133,8 @@ impl Builder {
                 }
                 None => Ok(()),
             },
-            Event::Alias(anchor) => {
-                let value = self.anchors.get(&anchor);
+            Event::Alias { anchor_id, .. } => {
+                let value = self.anchors.get(&anchor_id);
                 let value = value.ok_or("this alias refers to a value that contains it")?;
                 self.repeated += weight(value);
                 if self.repeated > MAX_REPEATED {
@@ -142,6 +143,8 @@ impl Builder {
                 let value = value.clone();
                 self.add(0, value)
             }
+            // The starts and ends of the stream and of its documents.
+            _ => Ok(()),
         }
     }
 
@@ -149,7 +152,7 @@ impl Builder {
         let key = tag.and_then(|tag| self.dialect.tag_key(tag));
         if let Some(tag) = tag
             && key.is_none()
-            && !tag.is_yaml_core_schema()
+            && tag.handle() != STANDARD_TAGS
         {
             return Err(format!("the tag {tag} is not supported"));
         }
@@ -194,12 +197,12 @@ impl Builder {
 /// Resolves a scalar with the YAML 1.2 core schema. Only plain scalars can have a non-string type.
 fn scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, String> {
     let is_text = match tag {
-        Some(tag) if tag.is_yaml_core_schema() => tag.suffix == "str",
-        Some(tag) if tag.handle == "!" && tag.suffix.is_empty() => true,
+        Some(tag) if tag.handle() == STANDARD_TAGS => tag.suffix() == "str",
+        Some(tag) if tag.handle().is_empty() && tag.suffix() == "!" => true,
         Some(tag) => return Err(format!("the tag {tag} is not supported")),
         None => false,
     };
-    if is_text || style != ScalarStyle::Plain {
+    if is_text || !style.is_plain() {
         return Ok(Value::Text(text.to_owned()));
     }
     Ok(match text {
@@ -269,6 +272,30 @@ mod tests {
     }
 
     #[test]
+    fn indentation_does_not_matter_inside_brackets_and_quotes() {
+        let script = "script: |\n  [ it's\n      \"a\"#b\n";
+        for (relaxed, strict) in [
+            ("[\n  \"a\", # it's\nb\n]", "[a, b]"),
+            ("[\n      a,\n      b\n  ]", "[a, b]"),
+            ("{a: b,\nc: d}", "{a: b, c: d}"),
+            ("\"a\nb\"", "a b"),
+        ] {
+            let file = |value: &str| format!("{script}web:\n  test: {value}\n");
+            let expected = parse(&file(strict)).unwrap();
+
+            assert_eq!(parse_template(&file(relaxed)).unwrap(), expected);
+            assert_eq!(compose::parse(&file(relaxed)).unwrap(), [expected]);
+        }
+    }
+
+    #[test]
+    fn json_is_read_as_yaml() {
+        let text = "\u{feff}{\r\n\t\"a\":\t1.10,\r\n\t\"b\":[\r\n\t\t\"\\/\\ud83d\\ude00\",\r\n\t\ttrue\r\n\t],\"c\" :null\r\n}";
+        let expected = json::parse(r#"{"a": 1.10, "b": ["/😀", true], "c": null}"#).unwrap();
+        assert_eq!(parse_template(text).unwrap(), expected);
+    }
+
+    #[test]
     fn a_merge_gives_way_to_what_is_said_itself() {
         let yaml = "x: &base {a: 1, b: 2}\ny:\n  <<: *base\n  b: 3\n";
         let merged = json::parse(r#"{"b": 3, "a": 1}"#).unwrap();
@@ -280,7 +307,7 @@ mod tests {
         for (yaml, message) in [
             ("a: b: c\n", "line 1"),
             ("a: 1\n  b: 2\n", "line 2"),
-            ("a: 1\n---\na: 2\n", "line 4, column 1: a second document"),
+            ("a: 1\n---\na: 2\n", "a second document"),
             ("? [x]\n: 1\n", "a field name must be a string"),
             ("a: !reset []\n", "the tag !reset is not supported"),
             ("a: !secret x\n", "the tag !secret is not supported"),

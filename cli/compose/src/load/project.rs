@@ -33,7 +33,7 @@ impl File {
     }
 
     pub(super) fn parse(name: &str, path: &Path, text: &str) -> Result<Self, Error> {
-        let documents = parse_documents(text).map_err(|what| InputError::Yaml {
+        let documents = yaml::compose::parse(text).map_err(|what| InputError::Yaml {
             file: name.to_owned(),
             what,
         })?;
@@ -42,15 +42,6 @@ impl File {
             path: PathBuf::from(paths::clean(path)),
             documents,
         })
-    }
-}
-
-pub(super) fn parse_documents(text: &str) -> Result<Vec<Yaml>, String> {
-    let text = text.trim_start_matches('\u{feff}');
-    // JSON may contain comments, which are not valid YAML.
-    match roadstead_wire::json::parse(text) {
-        Ok(document) => Ok(vec![document]),
-        Err(_) => yaml::compose::parse(text),
     }
 }
 

@@ -9,11 +9,11 @@ use roadstead_base::error::Error;
 use roadstead_base::input::{InputError, Problem, Value as Yaml};
 use roadstead_core::state::document::project::PRODUCTION;
 use roadstead_core::state::release::configuration::Configuration;
-use roadstead_wire::yaml::compose::untag;
+use roadstead_wire::yaml::compose::{self, untag};
 
 use super::environment::{self, EnvFile, Format};
 use super::paths;
-use super::project::{self, File};
+use super::project::File;
 use super::recipes::{self, Recipe};
 use super::state::State;
 use super::{Boundary, Options, Variables, environments, invalid, variables};
@@ -76,7 +76,7 @@ pub fn is_compose(text: &str) -> bool {
             .map(|services| untag(services).1);
         matches!(services, Some(Yaml::Members(_))) || document.member("include").is_some()
     };
-    project::parse_documents(text).is_ok_and(|documents| documents.iter().any(matches))
+    compose::parse(text).is_ok_and(|documents| documents.iter().any(matches))
 }
 
 /// Returns `None` if no file is given and the working directory has none.

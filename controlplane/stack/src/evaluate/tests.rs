@@ -76,6 +76,7 @@ fn functions_have_their_documented_results() {
             "!Sub ['${AWS::Region} ${!Size} ${X} ${', {X: !Ref Size}]",
             json!("eu-west-1 ${Size} 2 ${"),
         ),
+        ("{a: 1, a: 2}", json!({"a": 2})),
         ("!Base64 hi", json!("aGk=")),
         (
             "!Cidr [10.0.0.0/16, 2, 8]",
@@ -106,7 +107,6 @@ fn errors_name_their_cause() {
         ("!Sub '${Names}'", "Names of Fn::Sub is not a string"),
         ("!Cidr [10.0.0.0/24, 2, 8]", "a size that fits"),
         ("{'Fn::Length': [a]}", "Fn::Length is not supported"),
-        ("{a: 1, a: 2}", "appears twice"),
         ("!Rain::Embed x", "the tag !Rain::Embed is not supported"),
     ] {
         let error = evaluate(expression).unwrap_err().0;

@@ -1,8 +1,8 @@
-//! Compose's YAML dialect: several documents, merge tags, more number formats, and relaxed indentation.
+//! Compose's YAML dialect: several documents, merge tags, and more number formats.
 
-use saphyr_parser::{ScalarStyle, Tag};
+use granit_parser::{ScalarStyle, Tag};
 
-use super::{Dialect, parse_documents, repair};
+use super::{Dialect, parse_documents};
 use crate::json::Value;
 
 // A tagged value is wrapped in a mapping with one of these keys. Text files contain no null characters.
@@ -31,7 +31,6 @@ pub enum Number {
 /// Returns the position and cause of the first syntax error.
 pub fn parse(text: &str) -> Result<Vec<Value>, String> {
     parse_documents(text, Dialect::Compose)
-        .or_else(|_| parse_documents(&repair::repair(text), Dialect::Compose))
 }
 
 /// Separates a value from its tag.
@@ -71,7 +70,7 @@ pub fn number(text: &str) -> Option<Number> {
 }
 
 pub(super) fn tag_key(tag: &Tag) -> Option<&'static str> {
-    match (tag.handle.as_str(), tag.suffix.as_str()) {
+    match (tag.handle(), tag.suffix()) {
         ("!", "reset") => Some(RESET),
         ("!", "override") => Some(OVERRIDE),
         _ => None,
@@ -88,7 +87,7 @@ pub(super) fn wrap(tag_key: Option<&str>, value: Value) -> Value {
 pub(super) fn scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, String> {
     let key = tag.and_then(tag_key);
     let tag = tag.filter(|_| key.is_none());
-    let value = if tag.is_none() && style == ScalarStyle::Plain && number(text).is_some() {
+    let value = if tag.is_none() && style.is_plain() && number(text).is_some() {
         Value::Number(text.to_owned())
     } else {
         super::scalar(text, style, tag)?

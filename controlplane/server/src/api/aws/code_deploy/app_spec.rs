@@ -84,7 +84,7 @@ impl Revision {
         if sha256.is_some_and(|expected| !expected.eq_ignore_ascii_case(&digest)) {
             return Err("its SHA-256 digest does not match".to_owned());
         }
-        let spec: AppSpec = request::read(&yaml::parse(content.trim_start_matches('\u{feff}'))?)
+        let spec: AppSpec = request::read(&yaml::parse(&content)?)
             .map_err(|problems| console_problems(&problems))?;
         if !spec.hooks.is_empty() {
             return Err("Hooks name Lambda functions, which Roadstead cannot call".to_owned());
