@@ -91,12 +91,31 @@ impl Revision {
         }
         let mut resources = spec.resources.into_iter().flat_map(BTreeMap::into_values);
         match (resources.next(), resources.next()) {
-            (Some(resource), None) if resource.r#type == "AWS::ECS::Service" => {
+            (Some(resource), None) if resource.r#type.eq_ignore_ascii_case("AWS::ECS::Service") => {
                 Ok(resource.properties)
             }
             _ => Err(
                 "Resources must have exactly one entry, of the type AWS::ECS::Service".to_owned(),
             ),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_resource_type_ignores_case() {
+        let content =
+            "Resources: [{Web: {Type: AWS::ECS::SERVICE, Properties: {TaskDefinition: web}}}]";
+        let revision = Revision {
+            app_spec_content: Some(Content {
+                content: content.to_owned(),
+                sha256: None,
+            }),
+            ..Revision::default()
+        };
+        assert_eq!(revision.parse().unwrap().task_definition, "web");
     }
 }
