@@ -225,14 +225,15 @@ impl<'a> Evaluator<'a> {
             }
             ("Fn::GetAZs", _) => Ok(self.definition.zones.clone().into()),
             ("Fn::ImportValue", [Value::String(name)]) => self.import(name),
-            ("Fn::FindInMap", [map, first, second]) => {
+            ("Fn::FindInMap", [map, first, second, options @ ..]) if options.len() <= 1 => {
                 let [map, first, second] =
                     [map, first, second].map(|key| text(key).unwrap_or_default());
                 let found = self
                     .template
                     .entry("Mappings", &map)
                     .and_then(|map| map.get(&first)?.get(&second));
-                found.cloned().ok_or_else(|| {
+                let default = options.first().map(|options| &options["DefaultValue"]);
+                found.or(default).cloned().ok_or_else(|| {
                     invalid!("Unable to get mapping for {map:.100}::{first:.100}::{second:.100}")
                 })
             }

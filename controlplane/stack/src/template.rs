@@ -1,5 +1,7 @@
 //! Parses a template in JSON or YAML, and checks its outline.
 
+mod transform;
+
 use roadstead_wire::json::Value as Parsed;
 use roadstead_wire::yaml;
 use serde_json::{Map, Value};
@@ -18,7 +20,7 @@ pub struct Template(Value);
 
 impl Template {
     /// # Errors
-    /// Fails for a syntax error, an unknown section or field, a transform, or a template beyond the limits.
+    /// Fails for a syntax error, an unknown section or field, an unsupported transform, or a template beyond the limits.
     pub fn parse(source: &str) -> Result<Self, Invalid> {
         Self::read(source).map_err(|error| error.within("Template format error"))
     }
@@ -31,14 +33,9 @@ impl Template {
             ));
         }
 
-        let parsed = yaml::parse_template(source);
-        let template = Self(convert(parsed.map_err(Invalid)?)?);
+        let mut template = Self(convert(yaml::parse_template(source).map_err(Invalid)?)?);
+        transform::expand(&mut template.0)?;
 
-        if !template.0["Transform"].is_null() {
-            return Err(invalid!(
-                "transforms are not supported; deploy the processed template"
-            ));
-        }
         check_fields(&template.0, SECTIONS)?;
         template.check_section("Resources", MAX_RESOURCES, RESOURCE_FIELDS, "Type")?;
         template.check_section("Parameters", MAX_ENTRIES, PARAMETER_FIELDS, "Type")?;
@@ -79,6 +76,12 @@ impl Template {
         }
 
         for (name, entry) in self.section(section) {
+            if name.starts_with("Fn::") {
+                return Err(invalid!(
+                    "{name:.100} is not supported. {}",
+                    transform::DEPLOY_PROCESSED
+                ));
+            }
             if !is_logical_id(name) {
                 return Err(invalid!(
                     "{section}: the name '{name:.100}' must have 1 to {MAX_NAME_LENGTH} letters and digits"
@@ -99,6 +102,12 @@ impl Template {
     #[must_use]
     pub fn entry(&self, section: &str, name: &str) -> Option<&Value> {
         self.0[section].get(name)
+    }
+
+    /// Returns the template after its transforms.
+    #[must_use]
+    pub fn to_json(&self) -> String {
+        self.0.to_string()
     }
 
     #[must_use]

@@ -8,7 +8,7 @@ use crate::value::{Invalid, invalid, is_same, items, text};
 
 const MAX_RANGES: usize = 256;
 const SUPPORTED: &str = "Ref Fn::And Fn::Base64 Fn::Cidr Fn::Contains Fn::EachMemberEquals Fn::EachMemberIn Fn::Equals Fn::FindInMap \
-    Fn::GetAtt Fn::If Fn::ImportValue Fn::Join Fn::Not Fn::Or Fn::Select Fn::Split Fn::Sub";
+    Fn::GetAtt Fn::If Fn::ImportValue Fn::Join Fn::Length Fn::Not Fn::Or Fn::Select Fn::Split Fn::Sub";
 
 pub(super) fn apply(name: &str, argument: &Value) -> Result<Value, Invalid> {
     let contains = |list: &[Value], wanted| list.iter().any(|item| is_same(item, wanted));
@@ -21,6 +21,8 @@ pub(super) fn apply(name: &str, argument: &Value) -> Result<Value, Invalid> {
         {
             source.split(separator.as_str()).collect()
         }
+        ("Fn::Length", list) if argument.is_array() => list.len().into(),
+        ("Fn::ToJsonString", _) => argument.to_string().into(),
         ("Fn::Equals", [left, right]) => is_same(left, right).into(),
         ("Fn::Contains", [Value::Array(list), wanted]) => contains(list, wanted).into(),
         ("Fn::EachMemberEquals", [Value::Array(list), wanted]) => {

@@ -77,6 +77,9 @@ fn functions_have_their_documented_results() {
             json!("eu-west-1 ${Size} 2 ${"),
         ),
         ("{a: 1, a: 2}", json!({"a": 2})),
+        ("!FindInMap [Sizes, a, b, {DefaultValue: c}]", json!("c")),
+        ("!Length {Ref: Names}", json!(2)),
+        ("!ToJsonString {a: !Ref Names}", json!(r#"{"a":["a","b"]}"#)),
         ("!Base64 hi", json!("aGk=")),
         (
             "!Cidr [10.0.0.0/16, 2, 8]",
@@ -106,7 +109,7 @@ fn errors_name_their_cause() {
         ("!Join [a]", "Fn::Join has the wrong number"),
         ("!Sub '${Names}'", "Names of Fn::Sub is not a string"),
         ("!Cidr [10.0.0.0/24, 2, 8]", "a size that fits"),
-        ("{'Fn::Length': [a]}", "Fn::Length is not supported"),
+        ("!Transform {Name: a}", "Fn::Transform is not supported"),
         ("!Rain::Embed x", "the tag !Rain::Embed is not supported"),
     ] {
         let error = evaluate(expression).unwrap_err().0;

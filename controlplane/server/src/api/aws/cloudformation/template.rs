@@ -16,9 +16,7 @@ use crate::error::ApiError;
 pub(super) struct GetTemplateRequest {
     stack_name: String,
     change_set_name: Option<String>,
-    /// Without transforms, both stages are the same.
-    #[serde(rename = "TemplateStage")]
-    _stage: Option<String>,
+    template_stage: Option<String>,
 }
 
 /// A stack that is only being reviewed has an empty template.
@@ -34,7 +32,7 @@ async fn of_stack(api: &Api, name: &str) -> Result<String, ApiError> {
 }
 
 pub(super) async fn get(api: &Api, request: GetTemplateRequest) -> Result<Value, ApiError> {
-    let body = match &request.change_set_name {
+    let mut body = match &request.change_set_name {
         Some(name) => {
             let (stack, change_set) =
                 change_set::find(&*api.read().await?, &request.stack_name, name)?;
@@ -44,6 +42,9 @@ pub(super) async fn get(api: &Api, request: GetTemplateRequest) -> Result<Value,
         }
         None => of_stack(api, &request.stack_name).await?,
     };
+    if request.template_stage.as_deref() == Some("Processed") && !body.is_empty() {
+        body = Template::parse(&body).map_err(invalid)?.to_json();
+    }
     Ok(json!({"TemplateBody": body, "StagesAvailable": ["Original", "Processed"]}))
 }
 

@@ -83,6 +83,36 @@ async fn a_failure_at_any_level_restores_every_level() {
 }
 
 #[tokio::test]
+async fn a_serverless_application_is_a_nested_stack() {
+    let server = Server::start().await;
+    let child = json!({
+        "Parameters": {"Size": {"Type": "Number"}},
+        "Resources": {"Copy": parameter("/size", json!({"Ref": "Size"}))},
+    });
+    let properties = json!({"Location": server.stage(&child).await, "Parameters": {"Size": 2}, "Tags": {"team": "shop"}});
+    let template = json!({
+        "Transform": "AWS::Serverless-2016-10-31",
+        "Resources": {"Child": {"Type": "AWS::Serverless::Application", "Properties": properties}},
+    });
+
+    server
+        .deploy("app", &template, Status::CreateComplete)
+        .await;
+    assert_eq!(server.parameter_value("/size").await.unwrap(), "2");
+
+    for (stage, type_name) in [
+        ("Original", "AWS::Serverless::Application"),
+        ("Processed", "AWS::CloudFormation::Stack"),
+    ] {
+        let request = json!({"StackName": "app", "TemplateStage": stage});
+        let body = server
+            .field("cloudformation:GetTemplate", request, "/TemplateBody")
+            .await;
+        assert!(body.contains(type_name), "{body}");
+    }
+}
+
+#[tokio::test]
 async fn a_template_that_contains_itself_ends_at_the_limit() {
     let server = Server::start().await;
     let key = format!("{}.template", "0".repeat(32));
