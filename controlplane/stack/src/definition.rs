@@ -24,7 +24,9 @@ pub struct Definition {
     pub parameters: BTreeMap<String, Parameter>,
     pub tags: BTreeMap<String, String>,
     pub capabilities: Vec<String>,
+    /// Exports by their names, and the outputs of other stacks by their [`output_name`].
     pub imports: BTreeMap<String, String>,
+    /// Includes those of nested stacks, as `CHILD/NAME`.
     pub bindings: BTreeMap<String, Binding>,
     /// The result of `Fn::GetAZs`. It never changes, because a change would replace subnets.
     pub zones: Vec<String>,
@@ -44,6 +46,8 @@ pub struct Parameter {
 pub struct Place {
     pub stack_name: String,
     pub stack_id: String,
+    /// The stack's name in `ctl stack bind`.
+    pub path: String,
     pub region: String,
     pub account: String,
 }
@@ -89,6 +93,13 @@ impl Definition {
     pub fn mask(&self, message: &str) -> String {
         crate::secrets::mask(message, &self.secrets())
     }
+}
+
+/// Returns the name under which a stack imports another stack's output, and under which users bind it. AWS allows no slash in the name
+/// of an export.
+#[must_use]
+pub fn output_name(region: &str, stack: &str, output: &str) -> String {
+    format!("{region}/{stack}/{output}")
 }
 
 /// Returns whether a parameter's value is the name of an SSM parameter.

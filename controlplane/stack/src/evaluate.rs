@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
 
-use crate::definition::{Definition, Place};
+use crate::definition::{Definition, Place, output_name};
 use crate::limits::{MAX_EVALUATION_DEPTH, MAX_EXPANDED_BYTES};
 use crate::resource::{Instance, Ownership, Resource};
 use crate::template::Template;
-use crate::value::{Invalid, UNKNOWN, has_unknown, invalid, items, text, weight};
+use crate::value::{Invalid, UNKNOWN, fields, has_unknown, invalid, items, text, weight};
 
 /// A logical ID, and the attribute if it is not a `Ref`.
 pub(crate) type Reference = (String, Option<String>);
@@ -209,10 +209,13 @@ impl<'a> Evaluator<'a> {
         }
 
         let argument = self.evaluate(argument)?;
-        if has_unknown(&argument) && name != "Fn::ImportValue" {
-            return Ok(UNKNOWN.into());
+        match name {
+            _ if !has_unknown(&argument) => self.apply(name, &argument),
+            "Fn::ImportValue" | "Fn::GetStackOutput" => Err(invalid!(
+                "the arguments of {name} cannot depend on a resource"
+            )),
+            _ => Ok(UNKNOWN.into()),
         }
-        self.apply(name, &argument)
     }
 
     /// Calls a function whose arguments are known.
@@ -224,7 +227,10 @@ impl<'a> Evaluator<'a> {
                 self.resource(resource, Some(attribute))
             }
             ("Fn::GetAZs", _) => Ok(self.definition.zones.clone().into()),
-            ("Fn::ImportValue", [Value::String(name)]) => self.import(name),
+            ("Fn::ImportValue", [Value::String(name)]) => {
+                self.import(name, &format!("No export named {name:.255} found"))
+            }
+            ("Fn::GetStackOutput", _) => self.stack_output(argument),
             ("Fn::FindInMap", [map, first, second, options @ ..]) if options.len() <= 1 => {
                 let [map, first, second] =
                     [map, first, second].map(|key| text(key).unwrap_or_default());
@@ -317,15 +323,47 @@ impl<'a> Evaluator<'a> {
         })
     }
 
-    fn import(&mut self, name: &str) -> Result<Value, Invalid> {
-        if name == UNKNOWN {
+    fn stack_output(&mut self, argument: &Value) -> Result<Value, Invalid> {
+        let has_known_fields = fields(argument).all(|(name, value)| {
+            value.is_string()
+                && ["StackName", "OutputName", "Region", "RoleArn"].contains(&name.as_str())
+        });
+        let field = |name: &str| argument[name].as_str();
+        let (true, Some(stack), Some(output)) =
+            (has_known_fields, field("StackName"), field("OutputName"))
+        else {
             return Err(invalid!(
-                "the name in Fn::ImportValue cannot depend on a resource"
+                "Fn::GetStackOutput takes StackName, OutputName, and optionally Region and RoleArn"
             ));
+        };
+
+        let place = self.place;
+        let region = field("Region").unwrap_or(&place.region);
+        let name = output_name(region, stack, output);
+        match field("RoleArn") {
+            // A stack of the same name here is not the one in the role's account.
+            Some(role) => {
+                let account = role.split(':').nth(4).unwrap_or(role);
+                self.import(
+                    &format!("{account}/{name}"),
+                    "Fn::GetStackOutput cannot assume a RoleArn",
+                )
+            }
+            None => {
+                let cause = format!(
+                    "No output {output:.255} of a stack {stack:.128} found in {region:.64}. Deploy that stack first, and allow \
+                     cloudformation:DescribeStacks on it"
+                );
+                self.import(&name, &cause)
+            }
         }
+    }
+
+    /// `cause` begins the error for a missing value.
+    fn import(&mut self, name: &str, cause: &str) -> Result<Value, Invalid> {
         let value = self.definition.imports.get(name).ok_or_else(|| {
-            let stack = &self.place.stack_name;
-            invalid!("No export named {name:.255} found. If it is in AWS, run `ctl stack bind {stack} --export {name:.255}=VALUE`")
+            let stack = &self.place.path;
+            invalid!("{cause}. If the value is in AWS, run `ctl stack bind {stack} --export {name:.255}=VALUE`")
         })?;
         self.imports.insert(name.to_owned());
         Ok(value.as_str().into())

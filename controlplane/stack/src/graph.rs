@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::definition::{Definition, Place};
 use crate::evaluate::{Evaluator, Reference};
-use crate::mixed::{Inventory, Reason};
+use crate::mixed::{Inventory, Reason, intended_type};
 use crate::resource::{Ownership, Resource, Retention};
 use crate::template::Template;
 use crate::value::{Invalid, invalid, items, text};
@@ -136,9 +136,11 @@ impl Graph {
         self.definition
             .imports
             .retain(|name, _| imports.contains(name));
-        self.definition
-            .bindings
-            .retain(|name, _| enabled.contains(name));
+        self.definition.bindings.retain(|name, _| {
+            name.split('/')
+                .next()
+                .is_some_and(|first| enabled.contains(first))
+        });
         self.nodes = sorted(nodes)?;
         Ok(())
     }
@@ -177,6 +179,15 @@ impl Node {
         let type_name = entry["Type"].as_str().filter(|name| name.len() <= 255);
         let type_name =
             type_name.ok_or_else(|| invalid!("Type must be a string of at most 255 bytes"))?;
+
+        if ownership == Ownership::Managed
+            && crate::types::find(type_name).is_none()
+            && let Some(intended) = intended_type(type_name)
+        {
+            return Err(invalid!(
+                "unknown type {type_name}. Did you mean {intended}?"
+            ));
+        }
 
         // It may import exports that exist only in AWS.
         let preview = match evaluator.evaluate(&entry["Properties"]) {

@@ -4,21 +4,57 @@ use roadstead_core::state::document::stack::{ChangeSet, Stack};
 use roadstead_core::state::document::{self, DocumentKind};
 use roadstead_core::{ClusterState, Rejection};
 
-/// Finds a stack by its name or its ID. Only an ID finds a deleted one.
+/// Finds a stack by its name in the client's region, or by its ID in any region. Only an ID finds a deleted one.
 ///
 /// # Errors
 /// Fails if the stack is unreadable.
 pub fn stack(state: &ClusterState, name_or_id: &str) -> Result<Option<Stack>, Rejection> {
     match Vec::from_iter(name_or_id.split('/'))[..] {
-        [name] => document::find(state, name),
-        [_, name, uuid] => {
-            match document::find::<Stack>(state, name)?.filter(|stack| stack.uuid == uuid) {
-                None => document::find(state, &format!("{name}/{uuid}")),
-                live => Ok(live),
-            }
+        [name] => {
+            let stacks = named(state, name)?
+                .into_iter()
+                .filter(|stack| is_visible(state, stack));
+            Ok(stacks.max_by_key(|stack| stack.region == state.identity.region))
         }
+        [_, name, uuid] => match named(state, name)?
+            .into_iter()
+            .find(|stack| stack.uuid == uuid)
+        {
+            None => document::find(state, &format!("{name}/{uuid}")),
+            live => Ok(live),
+        },
         _ => Ok(None),
     }
+}
+
+/// Returns the stacks of this name in all regions, without the deleted ones.
+fn named(state: &ClusterState, name: &str) -> Result<Vec<Stack>, Rejection> {
+    let regional = state
+        .documents_in(DocumentKind::Stack, name)
+        .map(|(key, _)| key);
+
+    let mut stacks = Vec::new();
+    for key in regional.chain([name]) {
+        stacks.extend(document::find::<Stack>(state, key)?.filter(|stack| stack.name == name));
+    }
+    Ok(stacks)
+}
+
+/// Returns whether the client sees a stack. A control plane with a fixed region shows all stacks, because no client can choose another.
+#[must_use]
+pub fn is_visible(state: &ClusterState, stack: &Stack) -> bool {
+    !state.identity.any_region || stack.region == state.identity.region
+}
+
+/// Returns the name of the document of a stack that is not deleted.
+///
+/// # Errors
+/// Fails if a stack of this name is unreadable.
+pub fn stored_as(state: &ClusterState, stack: &Stack) -> Result<String, Rejection> {
+    Ok(match document::find::<Stack>(state, &stack.name)? {
+        Some(stored) if stored.uuid == stack.uuid => stored.name,
+        _ => format!("{}:{}", stack.name, stack.region),
+    })
 }
 
 /// Returns the name of a document that belongs to a stack.

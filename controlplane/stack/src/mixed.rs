@@ -13,6 +13,8 @@ const FUNCTION: &str = "AWS::Lambda::Function";
 const TOPIC: &str = "AWS::SNS::Topic";
 const SECRET: &str = "AWS::SecretsManager::Secret";
 const ROLE: &str = "AWS::IAM::Role";
+/// Real types of one service differ by as few as two letters, as `AWS::CloudWatch::Alert` and `AWS::CloudWatch::Alarm` do.
+const MAX_TYPOS: usize = 1;
 const POLICIES: [&str; 3] = [
     "AWS::IAM::Policy",
     "AWS::IAM::ManagedPolicy",
@@ -28,6 +30,23 @@ pub enum Reason {
     /// Only a role in AWS can give a task access to this resource.
     TaskRoleFor(String),
     PolicyOf(String),
+}
+
+/// Returns the supported type of which an unsupported one is a misspelling. Types of different services can be as close as
+/// `AWS::EKS::Cluster` and `AWS::ECS::Cluster`, so the service must match.
+pub(crate) fn intended_type(name: &str) -> Option<&'static str> {
+    fn service(name: &str) -> Option<&str> {
+        name.split(':').filter(|part| !part.is_empty()).nth(1)
+    }
+
+    let typed = name.to_ascii_lowercase();
+    let candidates = types::all().filter_map(|known| {
+        let candidate = known.name.to_ascii_lowercase();
+        (service(&candidate) == service(&typed))
+            .then(|| (strsim::osa_distance(&typed, &candidate), known.name))
+    });
+    let (distance, closest) = candidates.min()?;
+    (distance <= MAX_TYPOS).then_some(closest)
 }
 
 /// The resources of a template, with the logical IDs that each one mentions.

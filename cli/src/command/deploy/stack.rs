@@ -21,9 +21,10 @@ pub(crate) enum Command {
 Examples:
   ctl stack bind Shop --from-aws --profile production
   ctl stack bind Shop Database --ref shop-db --attribute Endpoint.Address=db.example.com
+  ctl stack bind Shop/Workers Queue --ref https://sqs.eu-west-1.amazonaws.com/123456789012/jobs
   ctl stack bind Shop --export SharedQueueUrl=https://sqs.eu-west-1.amazonaws.com/123456789012/jobs")]
     Bind(Bind),
-    /// List the bindings of a stack.
+    /// List the bindings of a stack and of its nested stacks.
     Bindings {
         /// Name of the stack.
         stack: String,
@@ -41,7 +42,7 @@ Examples:
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Bind {
-    /// Name of the stack. It need not exist yet.
+    /// Name of the stack, or STACK/LOGICAL_ID for a nested stack. It need not exist yet.
     stack: String,
     /// Logical ID of the resource.
     #[arg(required_unless_present_any = ["from_aws", "export"], conflicts_with = "from_aws")]
@@ -52,13 +53,13 @@ pub(crate) struct Bind {
     /// Result of Fn::GetAtt for one attribute. Repeatable.
     #[arg(long, value_name = "NAME=VALUE", value_parser = pair, requires = "logical_id")]
     attribute: Vec<(String, String)>,
-    /// Result of Fn::ImportValue for one export. Repeatable.
+    /// Result of Fn::ImportValue for one export, or of Fn::GetStackOutput for REGION/STACK/OUTPUT. Repeatable.
     #[arg(long, value_name = "NAME=VALUE", value_parser = pair)]
     export: Vec<(String, String)>,
-    /// Read the stack in AWS, and bind every resource that Roadstead must not create. Nothing in AWS is changed.
+    /// Read the stack and its nested stacks in AWS, and bind every resource that Roadstead must not create. Nothing in AWS is changed.
     #[arg(long)]
     from_aws: bool,
-    /// Name of the stack in AWS [default: the same name].
+    /// Name of the outermost stack in AWS [default: the same name].
     #[arg(long, value_name = "NAME", requires = "from_aws")]
     source_stack: Option<String>,
     /// AWS profile to use instead of the credentials in the environment.

@@ -12,7 +12,11 @@ pub(super) fn rows(state: &ClusterState, now: Timestamp) -> impl Iterator<Item =
 
     outermost.filter_map(move |stack| {
         let reason = problem(&stack, now)?;
-        let row = Row::healthy(Kind::Stack, None, &stack.name, stack.status.name());
+        // Only the ID finds the stack from every region.
+        let row = Row {
+            name: stack.name,
+            ..Row::healthy(Kind::Stack, None, &stack.id, stack.status.name())
+        };
         Some(row.unless(Health::Degraded, Some(reason)))
     })
 }

@@ -110,10 +110,48 @@ fn errors_name_their_cause() {
         ("!Sub '${Names}'", "Names of Fn::Sub is not a string"),
         ("!Cidr [10.0.0.0/24, 2, 8]", "a size that fits"),
         ("!Transform {Name: a}", "Fn::Transform is not supported"),
+        (
+            "!GetStackOutput {StackName: a}",
+            "takes StackName, OutputName",
+        ),
+        (
+            "!GetStackOutput {StackName: a, OutputName: B}",
+            "--export eu-west-1/a/B=VALUE",
+        ),
+        (
+            "!GetStackOutput {StackName: a, OutputName: B, RoleArn: 'arn:aws:iam::1:role/c'}",
+            "--export 1/eu-west-1/a/B=VALUE",
+        ),
+        (
+            "!GetStackOutput {StackName: !Ref Other, OutputName: B}",
+            "cannot depend on a resource",
+        ),
         ("!Rain::Embed x", "the tag !Rain::Embed is not supported"),
     ] {
         let error = evaluate(expression).unwrap_err().0;
         assert!(error.contains(expected), "{expression}: {error}");
+    }
+}
+
+#[test]
+fn a_misspelt_type_is_unknown_and_a_type_of_another_service_is_not() {
+    let with_type = |name: &str| graph(&format!("Resources: {{Web: {{Type: '{name}'}}}}"));
+
+    for name in ["AWS::ECS::Servce", "AWS::ECS:Service", "AWS::ecs::service"] {
+        let error = with_type(name).unwrap_err().0;
+        assert!(
+            error.ends_with(&format!(
+                "unknown type {name}. Did you mean AWS::ECS::Service?"
+            )),
+            "{error}"
+        );
+    }
+    for name in [
+        "AWS::EKS::Cluster",
+        "AWS::EC2::Instance",
+        "Custom::LogRetention2",
+    ] {
+        assert!(with_type(name).unwrap().to_bind.contains_key("Web"));
     }
 }
 

@@ -5,8 +5,10 @@ use std::collections::BTreeSet;
 use anyhow::{Context as _, anyhow};
 use roadstead_aws::{Client as Aws, api};
 use roadstead_client::proto::console::StackBinding;
+use roadstead_stack::limits::MAX_NESTING;
 use roadstead_stack::mixed::Inventory;
 use roadstead_stack::template::Template;
+use roadstead_stack::types::NESTED_STACK;
 use serde_json::{Value, json};
 
 use super::{Bind, binding};
@@ -23,7 +25,54 @@ pub(super) async fn read(flags: &Bind) -> anyhow::Result<Vec<StackBinding>> {
         flags.source_endpoint.as_deref(),
         None,
     )?;
-    let name = flags.source_stack.as_ref().unwrap_or(&flags.stack);
+    let (outermost, nested) = match flags.stack.split_once('/') {
+        Some((outermost, nested)) => (outermost, format!("{nested}/")),
+        None => (flags.stack.as_str(), String::new()),
+    };
+    let source = flags.source_stack.as_deref().unwrap_or(outermost);
+
+    // Each stack has its path below the outermost one, such as `Child/`.
+    let mut pending = vec![(String::new(), source.to_owned())];
+    let mut bindings = Vec::new();
+    while let Some((path, name)) = pending.pop() {
+        if path.matches('/').count() > MAX_NESTING {
+            return Err(anyhow!(
+                "the stack {source} has more than {MAX_NESTING} levels of nested stacks"
+            ));
+        }
+        let stack = read_stack(&aws, &name).await?;
+
+        if let Some(relative) = path.strip_prefix(&nested) {
+            bindings.extend(stack.bindings.into_iter().map(|binding| StackBinding {
+                name: Some(format!("{relative}{}", binding.name())),
+                ..binding
+            }));
+        }
+        let children = stack
+            .children
+            .into_iter()
+            .map(|(logical_id, id)| (format!("{path}{logical_id}/"), id));
+        pending.extend(
+            children.filter(|(path, _)| path.starts_with(&nested) || nested.starts_with(path)),
+        );
+    }
+
+    if bindings.is_empty() {
+        return Err(anyhow!(
+            "the stack {} has no resource in AWS that needs a binding",
+            flags.stack
+        ));
+    }
+    Ok(bindings)
+}
+
+struct SourceStack {
+    bindings: Vec<StackBinding>,
+    /// The logical ID and the stack ID of each nested stack.
+    children: Vec<(String, String)>,
+}
+
+async fn read_stack(aws: &Aws, name: &str) -> anyhow::Result<SourceStack> {
     let request = json!({"StackName": name});
 
     let stacks = aws
@@ -62,7 +111,7 @@ pub(super) async fn read(flags: &Bind) -> anyhow::Result<Vec<StackBinding>> {
 
         let attributes = match derive(&type_name, &id, &stack_id) {
             Some(attributes) => attributes,
-            None => look_up(&aws, &type_name, &id)
+            None => look_up(aws, &type_name, &id)
                 .await
                 .with_context(|| format!("cannot read the attributes of {name}"))?,
         };
@@ -73,12 +122,19 @@ pub(super) async fn read(flags: &Bind) -> anyhow::Result<Vec<StackBinding>> {
         bindings.push(binding(name, Some(id), attributes.collect()));
     }
 
-    if bindings.is_empty() {
-        return Err(anyhow!(
-            "the stack {name} has no resource that needs a binding"
-        ));
-    }
-    Ok(bindings)
+    let children = resources
+        .iter()
+        .filter(|resource| resource["resourceType"] == NESTED_STACK)
+        .map(|resource| {
+            (
+                text(&resource["logicalResourceId"]),
+                text(&resource["physicalResourceId"]),
+            )
+        });
+    Ok(SourceStack {
+        bindings,
+        children: children.collect(),
+    })
 }
 
 fn text(value: &Value) -> String {

@@ -10,6 +10,7 @@ import { html } from "../../view.js";
 /**
  * @typedef {object} StackDescription
  * @property {string} StackName
+ * @property {string} StackId
  * @property {string} StackStatus
  * @property {string} [StackStatusReason]
  * @property {string} CreationTime
@@ -43,35 +44,46 @@ const statusBadge = (status) => badge(health(status), capital(status.toLowerCase
 /** @param {string} date */
 const when = (date) => time(Date.parse(date) / 1000);
 
-/** @param {string} name */
-const stackLink = (name) => html`<a href=${link(["manage", "stacks", name])}>${name}</a>`;
+/** @param {string} id */
+const nameOf = (id) => id.split("/")[1];
+
+/** @param {string} id */
+const regionOf = (id) => id.split(":")[3];
+
+/** @param {string} id Only the ID finds a stack in every region. */
+const stackLink = (id) => html`<a href=${link(["manage", "stacks", id])}>${nameOf(id)}</a>`;
 
 /** @param {StackDescription} stack */
 const reason = ({ StackStatus, StackStatusReason }) =>
   StackStatusReason !== "User Initiated" && note(health(StackStatus) === "down" ? "down" : "degraded", StackStatusReason);
 
-export function Stacks() {
+/** @param {{name?: string}} properties With a name, shows the only stack of that name, or lists those of all regions. */
+export function Stacks({ name }) {
   /** @type {Result<StackDescription[]>} */
   const all = useList("cloudformation:ListStacks", {}, "StackSummaries");
+  const stacks = all.data?.filter((stack) => stack.StackStatus !== "DELETE_COMPLETE" && (!name || stack.StackName === name));
+  if (name && stacks?.length === 1) return html`<${StackPage} id=${stacks[0].StackId} />`;
+
   const table = list({
-    result: { ...all, data: all.data?.filter((stack) => stack.StackStatus !== "DELETE_COMPLETE") },
-    name: (stack) => stack.StackName,
+    result: { ...all, data: stacks },
+    name: (stack) => `${stack.StackName} ${regionOf(stack.StackId)}`,
     columns: {
-      Name: (stack) => stackLink(stack.StackName),
+      Name: (stack) => stackLink(stack.StackId),
+      Region: (stack) => regionOf(stack.StackId),
       Status: (stack) => statusBadge(stack.StackStatus),
       "Last deployed": (stack) => when(stack.LastUpdatedTime ?? stack.CreationTime),
     },
     below: reason,
     empty: html`No stacks. Create one with <code>cdk deploy</code> or <code>aws cloudformation deploy</code>.`,
   });
-  return html`<${Page} title="Stacks"><div class="card">${table}</div><//>`;
+  return html`<${Page} title=${name ?? "Stacks"}><div class="card">${table}</div><//>`;
 }
 
 /** @param {Entry} resource */
 function physicalId({ ResourceType, PhysicalResourceId: id }) {
   const [, first, second] = id.split("/");
   if (ResourceType === "AWS::ECS::Service" && second) return html`<a href=${link(["service", first, second])}>${second}</a>`;
-  if (ResourceType === "AWS::CloudFormation::Stack" && first) return stackLink(first);
+  if (ResourceType === "AWS::CloudFormation::Stack" && first) return stackLink(id);
   return html`<code>${id}</code>`;
 }
 
@@ -79,9 +91,10 @@ function physicalId({ ResourceType, PhysicalResourceId: id }) {
 function details(stack) {
   const facts = {
     Description: stack.Description,
+    Region: regionOf(stack.StackId),
     Created: when(stack.CreationTime),
     "Last deployed": stack.LastUpdatedTime && when(stack.LastUpdatedTime),
-    "Part of": stack.ParentId && stackLink(stack.ParentId.split("/")[1]),
+    "Part of": stack.ParentId && stackLink(stack.ParentId),
     Role: stack.RoleARN?.split("/").at(-1),
     "Termination protection": stack.EnableTerminationProtection && "On",
   };
@@ -95,16 +108,16 @@ function details(stack) {
     ${reason(stack)}
     <div class="card"><${Facts} of=${facts} /></div>
     <${Section} title="Outputs">${outputs}<//>
-    <${Entries} name=${stack.StackName} />
+    <${Entries} id=${stack.StackId} />
   `;
 }
 
-/** @param {{name: string}} properties */
-function Entries({ name }) {
+/** @param {{id: string}} properties */
+function Entries({ id }) {
   /** @type {Result<Entry[]>} */
-  const resources = useList("cloudformation:DescribeStackResources", { StackName: name }, "StackResources");
+  const resources = useList("cloudformation:DescribeStackResources", { StackName: id }, "StackResources");
   /** @type {Result<{StackEvents: Entry[]}>} */
-  const events = useResource("cloudformation:DescribeStackEvents", { StackName: name });
+  const events = useResource("cloudformation:DescribeStackEvents", { StackName: id });
 
   const resourceTable = list({
     result: resources,
@@ -132,13 +145,18 @@ function Entries({ name }) {
   return html`<${Section} title="Resources">${resourceTable}<//><${Section} title="Recent events">${eventTable}<//>`;
 }
 
-/** @param {PageProperties} page */
-export function Stack({ path: [name] }) {
+/** @param {PageProperties} page A service's tag has only the name of its stack. */
+export function Stack({ path: [nameOrId] }) {
+  return nameOrId.includes("/") ? html`<${StackPage} id=${nameOrId} />` : html`<${Stacks} name=${nameOrId} />`;
+}
+
+/** @param {{id: string}} properties */
+function StackPage({ id }) {
   /** @type {Result<{Stacks: StackDescription[]}>} */
-  const result = useResource("cloudformation:DescribeStacks", { StackName: name });
+  const result = useResource("cloudformation:DescribeStacks", { StackName: id });
   const stack = result.data?.Stacks[0];
   return html`
-    <${Page} title=${name} above="Stack" badge=${stack && statusBadge(stack.StackStatus)}>
+    <${Page} title=${nameOf(id)} above="Stack" badge=${stack && statusBadge(stack.StackStatus)}>
       <${Loaded} result=${result}>${() => stack && details(stack)}<//>
     <//>
   `;

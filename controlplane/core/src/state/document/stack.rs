@@ -1,7 +1,8 @@
 //! CloudFormation stacks. `roadstead-stack` has their rules.
 //!
-//! A stack is stored under its name, and a deleted one under `NAME/UUID`. Its other documents are stored as `UUID:NAME`. Templates,
-//! parameters and properties can contain secrets, so they are stored as [`Sealed`], deflated JSON.
+//! A stack is stored under `NAME:REGION`, or under `NAME` if 0.5.0 created it. A deleted one is stored under `NAME/UUID`. A stack's other
+//! documents are stored as `UUID:NAME`. Templates, parameters and properties can contain secrets, so they are stored as [`Sealed`],
+//! deflated JSON.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -99,6 +100,9 @@ pub struct Stack {
     pub role_arn: Option<String>,
     /// The IDs of the enclosing stacks, outermost first.
     pub ancestors: Vec<String>,
+    /// The [path](Self::path) of a nested stack. Each deployment by its parent sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub nested_path: Option<String>,
     pub is_protected: bool,
     /// The name of the [`StoredDefinition`] that the stack has, or is changing to.
     pub definition: Option<String>,
@@ -112,6 +116,15 @@ pub struct Stack {
     pub revision: u64,
     /// The cause of the longest current wait, and its start.
     pub waiting: Option<(Timestamp, String)>,
+}
+
+impl Stack {
+    /// Returns the name under which users bind the stack's resources: that of the outermost stack, followed by the logical IDs of the
+    /// nested stacks, such as `Shop/Backend`. Unlike a nested stack's generated name, it is known before the stack exists.
+    #[must_use]
+    pub fn path(&self) -> &str {
+        self.nested_path.as_deref().unwrap_or(&self.name)
+    }
 }
 
 /// The options of one creation, update or deletion.
@@ -194,7 +207,8 @@ pub struct ChangeSet {
     pub changes: Sealed,
 }
 
-/// The values that stand for a resource or an export in AWS. It is stored as `STACK:NAME`, and outlives the stack.
+/// The values that stand for a resource or an export in AWS. It is stored as `STACK:NAME`, or as `STACK:CHILD/NAME` for a nested
+/// stack, and outlives the stack.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Binding {

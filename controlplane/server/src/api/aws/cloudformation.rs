@@ -3,6 +3,7 @@
 mod binding;
 mod change_set;
 mod describe;
+mod imports;
 mod operation;
 mod prepare;
 pub(crate) mod runner;

@@ -20,16 +20,53 @@ use crate::error::ApiError;
 use crate::store::document::{find, removal, replacement};
 
 const MAX_ATTRIBUTES: usize = 20;
+/// Of a binding's name or a stack's path. Logical IDs have up to 255 bytes on each level.
+const MAX_PATH_BYTES: usize = 2048;
 
+/// Returns the start of the document names of a stack's bindings: `Shop:` for `Shop`, and `Shop:Child/` for `Shop/Child`.
+fn prefix(path: &str) -> String {
+    match path.split_once('/') {
+        Some((outermost, nested)) => format!("{outermost}:{nested}/"),
+        None => format!("{path}:"),
+    }
+}
+
+/// Returns the name of the outermost stack.
+fn check_path(path: &str) -> Result<&str, ApiError> {
+    let mut parts = path.split('/');
+    let outermost = parts.next().unwrap_or(path);
+    prepare::check_name(outermost, "The stack's name")?;
+
+    if path.len() > MAX_PATH_BYTES || !parts.all(is_logical_id) {
+        return Err(validation(
+            "Name a nested stack by the logical IDs that lead to it, such as Shop/Backend.",
+        ));
+    }
+    Ok(outermost)
+}
+
+/// Returns whether this is a logical ID or an export, after the logical IDs of any nested stacks.
+fn is_binding_name(name: &str) -> bool {
+    match (name.strip_prefix(EXPORT_PREFIX), name.split_once('/')) {
+        (Some(export), _) => (1..=255).contains(&export.len()),
+        (None, Some((child, rest))) => {
+            name.len() <= MAX_PATH_BYTES && is_logical_id(child) && is_binding_name(rest)
+        }
+        (None, None) => is_logical_id(name),
+    }
+}
+
+/// Returns the bindings of the stack with this path, and of its nested stacks.
+///
 /// An unreadable binding is an error. Without it, the stack would create the resource.
 pub(super) fn of_stack(
     state: &ClusterState,
-    stack: &str,
+    path: &str,
 ) -> Result<BTreeMap<String, Binding>, Rejection> {
+    let start = prefix(path);
     let mut bindings = BTreeMap::new();
-    for (key, _) in state.documents_in(DocumentKind::StackBinding, stack) {
-        bindings
-            .extend(find(state, key)?.map(|binding| (key[stack.len() + 1..].to_owned(), binding)));
+    for (key, _) in state.documents_under(DocumentKind::StackBinding, start.clone()) {
+        bindings.extend(find(state, key)?.map(|binding| (key[start.len()..].to_owned(), binding)));
     }
     Ok(bindings)
 }
@@ -61,25 +98,25 @@ pub(super) async fn put(
     request: StackBindingList,
 ) -> Result<StackBindingList, ApiError> {
     let stack = request.stack_name();
-    prepare::check_name(stack, "The stack's name")?;
-    let too_many = || validation(format!("A stack has at most {MAX_RESOURCES} bindings."));
+    let outermost = check_path(stack)?;
+    let too_many = || {
+        validation(format!(
+            "A stack and its nested stacks have at most {MAX_RESOURCES} bindings."
+        ))
+    };
     if request.bindings.len() > MAX_RESOURCES {
         return Err(too_many());
     }
 
     for given in &request.bindings {
         let (name, state) = (given.name(), api.read().await?);
-        if !is_logical_id(name)
-            && !name
-                .strip_prefix(EXPORT_PREFIX)
-                .is_some_and(|export| (1..=255).contains(&export.len()))
-        {
+        if !is_binding_name(name) {
             return Err(validation(format!(
                 "'{name:.100}' is neither a logical ID nor the name of an export."
             )));
         }
 
-        let key = format!("{stack}:{name}");
+        let key = prefix(stack) + name;
         let mut binding: Binding = find(&state, &key)?.unwrap_or_default();
         binding.bound_at = clock::now();
         binding.value = given.value.clone().unwrap_or(binding.value);
@@ -105,9 +142,15 @@ pub(super) async fn put(
         api.command(replacement(&state, &key, &binding)?).await?;
     }
 
-    Some(describe(&api.newest(), stack)?)
-        .filter(|all| all.bindings.len() <= MAX_RESOURCES)
-        .ok_or_else(too_many)
+    let state = api.newest();
+    if state
+        .documents_in(DocumentKind::StackBinding, outermost)
+        .count()
+        > MAX_RESOURCES
+    {
+        return Err(too_many());
+    }
+    describe(&state, stack)
 }
 
 pub(super) async fn delete(
@@ -115,10 +158,10 @@ pub(super) async fn delete(
     request: DeleteStackBindingsRequest,
 ) -> Result<StackBindingList, ApiError> {
     let stack = request.stack_name();
-    prepare::check_name(stack, "The stack's name")?;
+    check_path(stack)?;
 
     for name in &request.names {
-        let (key, state) = (format!("{stack}:{name}"), api.read().await?);
+        let (key, state) = (prefix(stack) + name, api.read().await?);
         if !crate::store::document::is_stored::<Binding>(&state, &key) {
             return Err(validation(format!(
                 "Stack {stack} has no binding {name:.300}. `ctl stack bindings {stack}` lists them."
@@ -133,6 +176,6 @@ pub(super) async fn list(
     api: &Api,
     request: ListStackBindingsRequest,
 ) -> Result<StackBindingList, ApiError> {
-    prepare::check_name(request.stack_name(), "The stack's name")?;
+    check_path(request.stack_name())?;
     describe(&*api.read().await?, request.stack_name())
 }

@@ -98,6 +98,16 @@ async fn enter(
 
 async fn deploy(api: &Api, mut stack: Stack, request: StackRequest) -> Result<Value, ApiError> {
     prepare::authorize(api, &api.newest(), &mut stack, request.role_arn.as_deref())?;
+    if let Some((parent, logical_id)) = api
+        .context
+        .stack
+        .as_ref()
+        .zip(request.logical_resource_id.as_ref())
+    {
+        let parent = storage::existing(&api.newest(), parent)?;
+        stack.nested_path = Some(format!("{}/{logical_id}", parent.path()));
+    }
+
     let prepared = Box::pin(prepare::definition(api, &stack, &request)).await?;
     if prepared.is_unchanged {
         let code = if api.context.stack.is_some() {

@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use roadstead_core::ClusterState;
 use roadstead_core::state::author::Author;
-use roadstead_core::state::document::readable;
 use roadstead_core::state::document::stack::{OnFailure, Operation, Stack, Status};
 use roadstead_core::state::principal::Principal;
-use roadstead_stack::definition::{self, Definition, EXPORT_PREFIX};
+use roadstead_stack::definition::{self, Definition};
 use roadstead_stack::graph::Graph;
 use roadstead_stack::limits::MAX_NESTING;
 use roadstead_stack::review::{self, Deployed};
@@ -15,7 +14,7 @@ use roadstead_stack::template::Template;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{binding, invalid, storage, validation};
+use super::{binding, imports, invalid, storage, validation};
 use crate::access::infrastructure;
 use crate::api::Api;
 use crate::api::aws::ec2::zone;
@@ -49,6 +48,8 @@ pub(super) struct StackRequest {
     pub(super) enable_termination_protection: bool,
     pub(super) retain_except_on_create: bool,
     deployment_config: DeploymentConfig,
+    /// Not in AWS's API. A stack passes it for its nested stacks.
+    pub(super) logical_resource_id: Option<String>,
 
     pub(super) change_set_name: String,
     pub(super) change_set_type: Option<String>,
@@ -161,6 +162,7 @@ pub(super) fn new_stack(api: &Api, state: &ClusterState, name: &str) -> Result<S
         author: api.context.to_author(state),
         role_arn: None,
         ancestors,
+        nested_path: None,
         is_protected: false,
         definition: None,
         previous: None,
@@ -183,7 +185,7 @@ pub(super) fn authorize(
 ) -> Result<(), ApiError> {
     if stack.region != state.identity.region {
         return Err(validation(format!(
-            "Stack {} belongs to the region {}. Stack names are shared by all regions.",
+            "Stack {} belongs to the region {}. Send the request to that region.",
             stack.name, stack.region
         )));
     }
@@ -226,27 +228,6 @@ pub(super) async fn source(
     }
 }
 
-/// Returns the values that `Fn::ImportValue` can have in a stack.
-pub(super) fn importable(
-    state: &ClusterState,
-    stack: &Stack,
-) -> Result<BTreeMap<String, String>, ApiError> {
-    let bindings = binding::of_stack(state, &stack.name)?.into_iter();
-    let mut values = BTreeMap::from_iter(bindings.filter_map(|(name, binding)| {
-        Some((name.strip_prefix(EXPORT_PREFIX)?.to_owned(), binding.value))
-    }));
-
-    let exporters = readable::<Stack>(state)
-        .into_iter()
-        .filter(|other| other.id != stack.id && other.status != Status::DeleteInProgress);
-    for output in exporters.flat_map(|other| other.outputs) {
-        if let Some(name) = output.export_name {
-            values.entry(name).or_insert(output.output_value);
-        }
-    }
-    Ok(values)
-}
-
 /// A definition that can be deployed.
 pub(super) struct Prepared {
     pub(super) graph: Graph,
@@ -260,6 +241,10 @@ pub(super) async fn definition(
     request: &StackRequest,
 ) -> Result<Prepared, ApiError> {
     request.deployment_config.check()?;
+    if request.logical_resource_id.is_some() && api.context.stack.is_none() {
+        return Err(validation("Only a stack can pass LogicalResourceId."));
+    }
+
     let (state, deployed) = (api.newest(), storage::current_graph(api, stack).await?);
     let previous = deployed
         .as_ref()
@@ -315,8 +300,8 @@ pub(super) async fn definition(
             .take(3)
             .map(|name| format!("{name:.30}"))
             .collect(),
-        imports: importable(&state, stack)?,
-        bindings: binding::of_stack(&state, &stack.name)?,
+        imports: imports::permitted(api, &state, stack)?,
+        bindings: binding::of_stack(&state, stack.path())?,
         zones: if deployed.is_some() {
             previous.zones.clone()
         } else {

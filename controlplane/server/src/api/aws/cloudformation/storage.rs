@@ -85,10 +85,24 @@ pub(super) fn existing(state: &ClusterState, name: &str) -> Result<Stack, ApiErr
     })
 }
 
+/// Returns whether the caller's lists include a stack. The console has no region, and lists all stacks.
+pub(super) fn is_listed(api: &Api, state: &ClusterState, stack: &Stack) -> bool {
+    api.store.region.is_none() || lookup::is_visible(state, stack)
+}
+
+/// Returns the readable stacks that the caller's lists include.
+pub(super) async fn listed(api: &Api) -> Result<Vec<Stack>, ApiError> {
+    let state = api.read().await?;
+    let mut stacks = readable::<Stack>(&state);
+    stacks.retain(|stack| is_listed(api, &state, stack));
+    Ok(stacks)
+}
+
 pub(super) fn place(state: &ClusterState, stack: &Stack) -> Place {
     Place {
         stack_name: stack.name.clone(),
         stack_id: stack.id.clone(),
+        path: stack.path().to_owned(),
         region: stack.region.clone(),
         account: state.identity.account.clone(),
     }
@@ -213,7 +227,8 @@ pub(super) async fn save(
     events: &[StackEvent],
 ) -> Result<(), ApiError> {
     let state = api.newest();
-    let is_new_operation = find::<Stack>(&state, &stack.name)?
+    let document_name = lookup::stored_as(&state, stack)?;
+    let is_new_operation = find::<Stack>(&state, &document_name)?
         .is_none_or(|stored| stored.operation.id != stack.operation.id);
     let mut commands = Vec::new();
 
@@ -250,7 +265,7 @@ pub(super) async fn save(
         stack.imports.clear();
         commands.extend(retirement(&state, stack)?);
     } else {
-        commands.push(replacement(&state, &stack.name, stack)?);
+        commands.push(replacement(&state, &document_name, stack)?);
     }
     api.write_all(commands).await?;
     remove_unused_definitions(api, stack).await
@@ -282,7 +297,7 @@ pub(super) async fn remove_unused_definitions(api: &Api, stack: &Stack) -> Resul
 fn retirement(state: &ClusterState, stack: &Stack) -> Result<Vec<Command>, ApiError> {
     let stored_as = |stack: &Stack| format!("{}/{}", stack.name, stack.uuid);
     let mut commands = vec![
-        removal::<Stack>(state, &stack.name),
+        removal::<Stack>(state, &lookup::stored_as(state, stack)?),
         replacement(state, &stored_as(stack), stack)?,
     ];
     commands.extend(

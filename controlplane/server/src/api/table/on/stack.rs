@@ -4,18 +4,13 @@ use roadstead_stack::lookup;
 
 use super::Subject;
 
+/// Uses the client's region, as the evaluation of policies does. Otherwise a stack's ID would evade a denial from another region.
 fn arn(subject: &Subject<'_>, name: &str) -> Vec<String> {
-    let existing = lookup::stack(subject.state, name)
-        .ok()
-        .flatten()
-        .map(|stack| stack.id);
-    let planned = || {
-        subject
-            .state
-            .arns()
-            .of("cloudformation", &format!("stack/{name}/*"))
+    let resource = match lookup::stack(subject.state, name) {
+        Ok(Some(stack)) => format!("stack/{}/{}", stack.name, stack.uuid),
+        _ => format!("stack/{name}/*"),
     };
-    Vec::from_iter((!name.is_empty()).then(|| existing.unwrap_or_else(planned)))
+    Vec::from_iter((!name.is_empty()).then(|| subject.state.arns().of("cloudformation", &resource)))
 }
 
 pub(crate) fn stack(subject: &Subject<'_>) -> Vec<String> {

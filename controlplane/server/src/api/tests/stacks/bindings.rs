@@ -6,9 +6,19 @@ use roadstead_proto::console::{
 };
 use serde_json::{Value, json};
 
-use super::{Server, parameter, request};
+use super::{Server, merged, parameter, request};
 
 async fn bind(server: &Server, name: &str, value: &str, attributes: &[(&str, &str)]) {
+    bind_in(server, "app", name, value, attributes).await;
+}
+
+async fn bind_in(
+    server: &Server,
+    stack: &str,
+    name: &str,
+    value: &str,
+    attributes: &[(&str, &str)],
+) {
     let attributes = attributes
         .iter()
         .map(|(name, value)| StackBindingAttribute {
@@ -21,7 +31,7 @@ async fn bind(server: &Server, name: &str, value: &str, attributes: &[(&str, &st
         attributes: attributes.collect(),
     };
     let request = StackBindingList {
-        stack_name: Some("app".to_owned()),
+        stack_name: Some(stack.to_owned()),
         bindings: vec![binding],
     };
     server
@@ -145,4 +155,39 @@ async fn a_bound_database_needs_its_password_and_is_never_changed() {
         ),
         ["db"]
     );
+}
+
+#[tokio::test]
+async fn a_resource_in_a_nested_stack_is_bound_by_its_logical_path() {
+    let server = Server::start().await;
+    let mut template = json!({"Resources": {"Jobs": {"Type": "AWS::SQS::Queue"}, "Url": parameter("/url", json!({"Ref": "Jobs"}))}});
+    for logical_id in ["Inner", "Child"] {
+        let properties = json!({"TemplateURL": server.stage(&template).await});
+        template = json!({"Resources": {logical_id: {"Type": "AWS::CloudFormation::Stack", "Properties": properties}}});
+    }
+
+    let change_set = merged(
+        request("app", &template),
+        &json!({"ChangeSetName": "first", "ChangeSetType": "CREATE"}),
+    );
+    server
+        .rejects(
+            "cloudformation:CreateChangeSet",
+            change_set,
+            "ctl stack bind app/Child/Inner LOGICAL_ID",
+        )
+        .await;
+
+    bind_in(&server, "app/Child/Inner", "Jobs", "first", &[]).await;
+    server
+        .deploy("app", &template, Status::CreateComplete)
+        .await;
+    assert_eq!(server.parameter_value("/url").await.unwrap(), "first");
+
+    // The other spelling names the same binding. A new value needs no change of any template.
+    bind(&server, "Child/Inner/Jobs", "second", &[]).await;
+    server
+        .deploy("app", &template, Status::UpdateComplete)
+        .await;
+    assert_eq!(server.parameter_value("/url").await.unwrap(), "second");
 }
