@@ -3,7 +3,10 @@
 const cdk = require("aws-cdk-lib");
 const { aws_applicationautoscaling: scaling, aws_ec2: ec2, aws_ecs: ecs, aws_ecs_patterns: patterns, aws_logs: logs } = cdk;
 
-const app = new cdk.App({ analyticsReporting: true, context: { "@aws-cdk/aws-ec2:restrictDefaultSecurityGroup": true } });
+// `cdk init` writes these flags to cdk.json.
+const context = require("aws-cdk-lib/recommended-feature-flags.json");
+
+const app = new cdk.App({ analyticsReporting: true, context });
 const name = app.node.getContext("stack");
 const stack = new cdk.Stack(app, name, { env: { account: process.env.CDK_DEFAULT_ACCOUNT, region: process.env.CDK_DEFAULT_REGION } });
 const image = ecs.ContainerImage.fromAsset("app");
@@ -29,7 +32,8 @@ function all(kind) {
   const options = { cluster, memoryLimitMiB: 512, taskImageOptions: { image } };
   new patterns[`ApplicationLoadBalanced${kind}Service`](stack, "Application", options);
   const network = new patterns[`NetworkLoadBalanced${kind}Service`](stack, "Network", { ...options, listenerPort: 8081 });
-  // As in AWS, the pattern does not open the tasks' security group.
+  // As in AWS, the pattern opens neither the load balancer's security group nor that of the tasks.
+  network.loadBalancer.connections.allowFromAnyIpv4(ec2.Port.tcp(8081));
   network.service.connections.allowFromAnyIpv4(ec2.Port.allTcp());
 
   new patterns[`Scheduled${kind}Task`](stack, "Scheduled", {
@@ -52,7 +56,16 @@ function queue() {
   new cdk.CfnOutput(stack, "Service", { value: service.serviceArn });
 }
 
-({ Web: web, Lookup: lookup, Fargate: () => all("Fargate"), Ec2: () => all("Ec2"), Queue: queue })[name]();
+/** Two more stacks read a value of this one with Fn::GetStackOutput: one in the same region, and one in another. */
+function shared() {
+  const group = new logs.CfnLogGroup(stack, "Logs");
+  for (const [id, region] of Object.entries({ Near: stack.region, Far: "us-west-2" })) {
+    const consumer = new cdk.Stack(app, id, { env: { account: stack.account, region } });
+    new cdk.aws_ssm.StringParameter(consumer, "Copy", { parameterName: `/${id}`, stringValue: group.ref });
+  }
+}
+
+({ Web: web, Lookup: lookup, Shared: shared, Fargate: () => all("Fargate"), Ec2: () => all("Ec2"), Queue: queue })[name]();
 
 // CDK retains log groups, and the tests check that nothing is left.
 for (const group of stack.node.findAll().filter((node) => node instanceof logs.CfnLogGroup)) {

@@ -2,6 +2,7 @@
 
 import json
 
+import boto3
 from harness import (
     cdk,
     ecs,
@@ -19,9 +20,16 @@ from harness import (
 DEPLOY = "deploy -c stack=Web --require-approval never"
 
 write_image("v1")
-cdk("bootstrap -c stack=Web")
+# This application has stacks in two regions, and CDK bootstraps both.
+cdk("bootstrap -c stack=Shared")
 assert "no changes" in cdk("bootstrap -c stack=Web")
 before = inventory()
+
+cdk("deploy -c stack=Shared --all --require-approval never")
+for name, region in (("Near", "eu-west-1"), ("Far", "us-west-2")):
+    assert boto3.client("cloudformation", region).describe_stacks(StackName=name)["Stacks"]
+    assert boto3.client("ssm", region).get_parameter(Name=f"/{name}")["Parameter"]["Value"] == output("Shared", "Logs")
+cdk("destroy -c stack=Shared --all --force")
 
 cdk(DEPLOY)
 host = output("Web", "LoadBalancerDNS")

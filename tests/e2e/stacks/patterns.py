@@ -59,6 +59,7 @@ assert inventory() == before
 for name, kind in unbound.items():
     values = {
         "AWS::IAM::Role": f"--ref worker --attribute Arn={role['Arn']}",
+        "AWS::Lambda::Function": "--ref producer",
         "AWS::SQS::Queue": "--attribute QueueName=jobs --attribute Arn=arn:aws:sqs:eu-west-1:123456789012:jobs",
     }
     run(f"ctl stack bind Queue {name} {values.get(kind, '')}")
