@@ -1,5 +1,6 @@
 //! Reads the JSON values of a template, in which any scalar can stand for a string.
 
+use roadstead_wire::yaml::boolean;
 use serde_json::{Map, Value};
 
 /// A template or a request that cannot be used.
@@ -59,7 +60,7 @@ pub(crate) fn fields(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
 }
 
 pub(crate) fn is_true(value: &Value) -> bool {
-    text(value).is_some_and(|text| text.eq_ignore_ascii_case("true"))
+    text(value).is_some_and(|text| boolean(&text) == Some(true))
 }
 
 /// Returns whether a value has nothing but `false` and empty values.
@@ -68,7 +69,7 @@ pub(crate) fn is_off(value: &Value) -> bool {
         Value::Null => true,
         Value::Bool(flag) => !flag,
         Value::Number(_) => false,
-        Value::String(text) => text.is_empty() || text.eq_ignore_ascii_case("false"),
+        Value::String(text) => text.is_empty() || boolean(text) == Some(false),
         Value::Array(items) => items.iter().all(is_off),
         Value::Object(fields) => fields.values().all(is_off),
     }

@@ -36,6 +36,16 @@ pub fn parse_template(text: &str) -> Result<Value, String> {
     Ok(documents.pop().unwrap_or(Value::Null))
 }
 
+/// Reads a string where a boolean is expected. AWS's tools follow YAML 1.1, in which `yes` and `on` are booleans too.
+#[must_use]
+pub fn boolean(text: &str) -> Option<bool> {
+    match text.to_ascii_lowercase().as_str() {
+        "true" | "yes" | "on" => Some(true),
+        "false" | "no" | "off" => Some(false),
+        _ => None,
+    }
+}
+
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum Dialect {
     #[default]

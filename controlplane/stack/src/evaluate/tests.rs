@@ -213,6 +213,13 @@ fn a_constraint_is_checked_without_quoting_the_value() {
 }
 
 #[test]
+fn no_echo_accepts_the_booleans_of_yaml_1_1() {
+    for (word, is_hidden) in [("yes", true), ("On", true), ("no", false)] {
+        assert_eq!(definition::is_hidden(&json!({"NoEcho": word})), is_hidden);
+    }
+}
+
+#[test]
 fn fuzz_template() {
     let seeds = [
         with_value("!Sub ['${Other.CidrBlock} ${X}', {X: !Join ['', !Cidr [10.0.0.0/16, 2, 8]]}]"),
