@@ -183,6 +183,26 @@ pub(super) struct ResourcesRequest {
     logical_resource_id: Option<String>,
 }
 
+/// Returns the failed creations of the last operation, which have stored no resource. As in AWS, the rollback of an update drops them.
+fn failed_creations(state: &ClusterState, stack: &Stack) -> Result<Vec<StackEvent>, ApiError> {
+    let mut failures = Vec::new();
+    if stack.reason.is_none() || stack.status == Status::UpdateRollbackComplete {
+        return Ok(failures);
+    }
+
+    let names = storage::names_in(state, DocumentKind::StackEvent, stack);
+    for name in names.into_iter().rev() {
+        let event = find::<StackEvent>(state, name)?;
+        let Some(event) = event.filter(|event| event.operation_id == stack.operation.id) else {
+            break;
+        };
+        if event.status == Status::CreateFailed && event.physical_id.is_empty() {
+            failures.push(event);
+        }
+    }
+    Ok(failures)
+}
+
 async fn list_resources(
     api: &Api,
     request: &ResourcesRequest,
@@ -191,16 +211,15 @@ async fn list_resources(
     let state = api.read().await?;
     let stack = storage::existing(&state, &request.stack_name)?;
 
-    let mut resources = storage::stored_resources(&state, &stack)?;
-    resources.retain(|resource| {
-        request
-            .logical_resource_id
-            .as_ref()
-            .is_none_or(|wanted| *wanted == resource.event.logical_id)
-    });
-    Ok(resources
+    let stored = storage::stored_resources(&state, &stack)?;
+    let mut events = Vec::from_iter(stored.into_iter().map(|resource| resource.event));
+    events.extend(failed_creations(&state, &stack)?);
+
+    let wanted = request.logical_resource_id.as_ref();
+    Ok(events
         .iter()
-        .map(|resource| describe_event(&stack, &resource.event, time_field))
+        .filter(|event| wanted.is_none_or(|wanted| *wanted == event.logical_id))
+        .map(|event| describe_event(&stack, event, time_field))
         .collect())
 }
 
