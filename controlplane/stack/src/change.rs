@@ -2,31 +2,23 @@
 //!
 //! A resource type is a plain function that makes calls. A call whose response is not known yet stops the function with
 //! [`Stop::Call`]. The server makes the call, and runs the function again with one more response.
-//!
-//! A request is written as a list of fields, separated by spaces:
-//!
-//! | Field | Value |
-//! |---|---|
-//! | `Port` | The property `Port`, if it is set |
-//! | `Name=Rule.Name` | Another property. Both sides can be paths. |
-//! | `Port\|80` | The property, or else a default |
-//! | `Policy=~PolicyDocument` | The property as JSON text |
-//! | `VpcId=$`, `Arn=$Arn` | The resource's ID, or one of its attributes |
-//! | `Overwrite='true` | A constant |
-//! | `Ids[]=$` | A list of one |
-//! | `*`, `-Tags` | All properties; removes one again |
 
 mod dynamic;
 mod request;
 
 use std::collections::BTreeMap;
+use std::ops::Index;
 
+use roadstead_wire::ErrorKind;
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::definition::Place;
 use crate::limits::MAX_CALLS;
-use crate::resource::{Instance, Wait};
+use crate::resource::{Instance, Resource, Wait};
 use crate::value::{at, is_same, items, text};
+pub(crate) use dynamic::reads_parameters;
+pub(crate) use request::{Fields, filter, json_text};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call {
@@ -37,6 +29,7 @@ pub struct Call {
 /// An error of the API.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
+    pub kind: ErrorKind,
     pub code: String,
     pub message: String,
 }
@@ -51,37 +44,18 @@ pub(crate) enum Stop {
 
 pub(crate) type Progress<T = ()> = Result<T, Stop>;
 
-impl Failure {
-    pub(crate) fn is_not_found(&self) -> bool {
-        ["NotFound", "NoSuch", "NotActive", "Nonexistent"]
-            .iter()
-            .any(|part| self.code.contains(part))
-    }
-
-    /// Returns whether a deletion may succeed once other resources have gone.
-    pub(crate) fn is_in_use(&self) -> bool {
-        [
-            "DependencyViolation",
-            "InUse",
-            "ClusterContains",
-            "AssociatedItem",
-        ]
-        .iter()
-        .any(|part| self.code.contains(part))
-    }
-}
-
 pub(crate) fn failure(message: impl Into<String>) -> Stop {
     Stop::Failed(Failure {
+        kind: ErrorKind::Invalid,
         code: "InvalidRequest".to_owned(),
         message: message.into(),
     })
 }
 
-/// Turns the error for a missing resource into a null response.
-pub(crate) fn unless_missing(result: Progress<Value>) -> Progress<Value> {
+/// Turns an error of this kind into a null response.
+pub(crate) fn tolerate(kind: ErrorKind, result: Progress<Value>) -> Progress<Value> {
     match result {
-        Err(Stop::Failed(failure)) if failure.is_not_found() => Ok(Value::Null),
+        Err(Stop::Failed(failure)) if failure.kind == kind => Ok(Value::Null),
         other => other,
     }
 }
@@ -91,68 +65,133 @@ pub(crate) fn unless_missing(result: Progress<Value>) -> Progress<Value> {
 pub(crate) struct Context<'a> {
     pub(crate) place: &'a Place,
     pub(crate) logical_id: &'a str,
+    pub(crate) resources: &'a BTreeMap<String, Resource>,
     pub(crate) capabilities: &'a [String],
     /// Random, for generated names and tokens.
     pub(crate) nonce: &'a str,
     pub(crate) is_rollback: bool,
-    /// The resource never became ready, so all of its properties are sent again.
+    /// The resource never became ready, so the change is made again.
     pub(crate) is_repeated: bool,
     pub(crate) responses: &'a [Response],
 }
 
+/// `change["Port"]` is the new value of a property, or else its default. The name can be a path such as `DnsConfig.NamespaceId`.
 #[derive(Debug)]
 pub(crate) struct Change<'a> {
     pub(crate) context: Context<'a>,
-    /// In a deletion, the resource's last properties.
+    /// The properties that the template sets. In a deletion, the resource's last properties.
     pub(crate) new: Value,
     /// Null in a creation.
     pub(crate) old: Value,
+    pub(crate) defaults: Value,
     pub(crate) id: String,
     pub(crate) attributes: BTreeMap<String, Value>,
+    /// See [`Self::overwrite`].
+    pub(crate) overwritten: BTreeMap<String, Value>,
     pub(crate) wait: Option<Wait>,
     /// The secrets that the change has read, which its errors must not show.
     pub(crate) secrets: Vec<String>,
     calls: usize,
 }
 
+impl Index<&str> for Change<'_> {
+    type Output = Value;
+
+    fn index(&self, property: &str) -> &Value {
+        value_of(&self.new, &self.defaults, property)
+    }
+}
+
 impl<'a> Change<'a> {
-    pub(crate) fn new(context: Context<'a>, new: Value, old: Option<&Instance>) -> Self {
+    /// Begins a creation.
+    pub(crate) fn new(context: Context<'a>, new: Value) -> Self {
         Self {
             context,
             new,
-            old: old.map_or(Value::Null, |old| old.sent().clone()),
-            id: old.map(|old| old.id.clone()).unwrap_or_default(),
-            attributes: old.map(|old| old.attributes.clone()).unwrap_or_default(),
+            old: Value::Null,
+            defaults: Value::Null,
+            id: String::new(),
+            attributes: BTreeMap::new(),
+            overwritten: BTreeMap::new(),
             wait: None,
-            secrets: old.map(|old| old.secrets.clone()).unwrap_or_default(),
+            secrets: Vec::new(),
             calls: 0,
         }
+    }
+
+    /// Turns the creation into a change of an existing resource.
+    pub(crate) fn start_from(&mut self, old: &Instance) {
+        self.old.clone_from(old.sent());
+        self.id.clone_from(&old.id);
+        self.attributes.clone_from(&old.attributes);
+        self.secrets.extend_from_slice(&old.secrets);
     }
 
     pub(crate) fn is_new(&self) -> bool {
         self.old.is_null()
     }
 
+    /// Returns whether the template sets the property.
     pub(crate) fn has(&self, property: &str) -> bool {
-        !at(&self.new, property).is_null()
+        is_set(&self.new, property)
     }
 
-    /// Returns an empty string for a property that is not set.
+    /// Returns an empty string for a property without a value.
     pub(crate) fn text(&self, property: &str) -> String {
-        text(at(&self.new, property)).unwrap_or_default()
+        text(&self[property]).unwrap_or_default()
     }
 
-    /// Returns whether any of these properties differs. In a creation, that is whether one is set.
-    pub(crate) fn changed(&self, properties: &str) -> bool {
-        properties.split_whitespace().any(|property| {
-            !is_same(at(&self.old, property), at(&self.new, property))
-                || (self.context.is_repeated && self.has(property))
+    /// Returns a request with these properties. An update must send the default of a property that the template has removed.
+    pub(crate) fn values(&self, properties: &[&str]) -> Value {
+        let values = properties.iter().map(|name| (*name, self[*name].clone()));
+        values.collect()
+    }
+
+    /// Returns whether any of these properties must be sent. In a creation, that is whether one differs from its default.
+    pub(crate) fn changed(&self, properties: &[&str]) -> bool {
+        let is_retry = self.context.is_repeated && !self.context.is_rollback;
+        properties.iter().any(|property| {
+            differs(&self.old, &self.new, &self.defaults, property)
+                || (is_retry && self.has(property))
         })
     }
 
     /// Like [`Self::changed`], but false in a creation.
-    pub(crate) fn updated(&self, properties: &str) -> bool {
+    pub(crate) fn updated(&self, properties: &[&str]) -> bool {
         !self.is_new() && self.changed(properties)
+    }
+
+    /// Returns the value to send for a property that also changes outside the stack, or null to keep its `live` value.
+    ///
+    /// An update records the live value that it overwrites, and its rollback gets that value instead of the previous template's.
+    pub(crate) fn overwrite(&mut self, property: &str, live: &Value) -> Value {
+        let recorded = self.overwritten.get(property).cloned();
+        let is_changed = match &recorded {
+            Some(original) if self.context.is_rollback => return original.clone(),
+            // A retry repeats only what the first attempt has sent.
+            Some(Value::Null) => differs(&self.old, &self.new, &self.defaults, property),
+            _ => self.changed(&[property]),
+        };
+
+        let is_sent = is_changed && self.has(property);
+        let (original, value) = if is_sent {
+            (live.clone(), self[property].clone())
+        } else {
+            (Value::Null, Value::Null)
+        };
+        if recorded.is_none_or(|recorded| recorded.is_null()) {
+            self.overwritten.insert(property.to_owned(), original);
+        }
+        value
+    }
+
+    /// Returns the resources of the stack's other logical IDs. A change must not remove a rule or a policy that one of them declares.
+    pub(crate) fn others(&self) -> impl Iterator<Item = &'a Instance> + use<'a> {
+        let (resources, own) = (self.context.resources, self.context.logical_id);
+        resources
+            .iter()
+            .filter(move |(name, _)| name.as_str() != own)
+            .filter_map(|(_, resource)| resource.current.as_ref())
     }
 
     /// Returns the items that a list has lost and gained.
@@ -164,17 +203,7 @@ impl<'a> Change<'a> {
         (without(old, new), without(new, old))
     }
 
-    pub(crate) fn call(&mut self, action: &'static str, fields: &str) -> Progress<Value> {
-        self.call_with(action, fields, Value::Null)
-    }
-
-    /// `extra` has more fields, which replace those of the same name.
-    pub(crate) fn call_with(
-        &mut self,
-        action: &'static str,
-        fields: &str,
-        extra: Value,
-    ) -> Progress<Value> {
+    pub(crate) fn call(&mut self, action: &'static str, mut input: Value) -> Progress<Value> {
         self.calls += 1;
         if self.calls > MAX_CALLS {
             return Err(failure(format!(
@@ -185,56 +214,75 @@ impl<'a> Change<'a> {
             return response.clone().map_err(Stop::Failed);
         }
 
-        let mut input = self.request(fields, &self.new);
-        if let (Some(input), Value::Object(extra)) = (input.as_object_mut(), extra) {
-            input.extend(extra);
+        if let Some(fields) = input.as_object_mut() {
+            fields.retain(|_, value| !value.is_null());
         }
         Err(Stop::Call(Call { action, input }))
     }
 
     /// Makes a call whose response is not needed.
-    pub(crate) fn send(&mut self, action: &'static str, fields: &str) -> Progress {
-        self.call(action, fields).map(drop)
+    pub(crate) fn send(&mut self, action: &'static str, input: Value) -> Progress {
+        self.call(action, input).map(drop)
     }
 
-    /// Makes a call if one of the properties has changed.
+    /// Makes a call that removes something, which may have been removed already.
+    pub(crate) fn remove(&mut self, action: &'static str, input: Value) -> Progress {
+        tolerate(ErrorKind::NotFound, self.call(action, input)).map(drop)
+    }
+
+    /// Sends the properties if one of them has changed. `resource` has the request's other fields.
     pub(crate) fn sync(
         &mut self,
-        properties: &str,
+        properties: &[&str],
         action: &'static str,
-        fields: &str,
+        resource: &Value,
     ) -> Progress {
-        if self.changed(properties) {
-            self.send(action, fields)
-        } else {
-            Ok(())
+        if !self.changed(properties) {
+            return Ok(());
         }
+        self.send(action, self.values(properties).merged(resource))
     }
 
-    /// Like [`Self::sync`], for a property that has its own call for removal.
+    /// Like [`Self::sync`], for a property that has its own call for removal. `field` is its name in the request.
     pub(crate) fn put_or_remove(
         &mut self,
         property: &str,
-        put: (&'static str, &str),
-        remove: (&'static str, &str),
+        [put, remove]: [&'static str; 2],
+        resource: &Value,
+        field: &str,
     ) -> Progress {
-        let (action, fields) = if self.has(property) { put } else { remove };
-        self.sync(property, action, fields)
+        match (self.changed(&[property]), self.has(property)) {
+            (false, _) => Ok(()),
+            (true, false) => self.send(remove, resource.clone()),
+            (true, true) => {
+                let value = json_text(&self[property]);
+                self.send(put, resource.clone().with(field, value))
+            }
+        }
     }
 
     /// In a creation, makes the call and takes the ID from its response. Returns the response, or else null.
     pub(crate) fn create(
         &mut self,
         action: &'static str,
-        fields: &str,
+        input: Value,
         id: &str,
     ) -> Progress<Value> {
         if !self.is_new() {
             return Ok(Value::Null);
         }
-        let response = self.call(action, fields)?;
+        let response = self.call(action, input)?;
         self.take_id(&response, id)?;
         Ok(response)
+    }
+
+    /// Makes one of two calls that take the same request.
+    pub(crate) fn create_or_update(
+        &mut self,
+        [create, update]: [&'static str; 2],
+        input: Value,
+    ) -> Progress<Value> {
+        self.call(if self.is_new() { create } else { update }, input)
     }
 
     pub(crate) fn take_id(&mut self, response: &Value, path: &str) -> Progress {
@@ -243,20 +291,22 @@ impl<'a> Change<'a> {
         Ok(())
     }
 
-    /// Stores attributes from a response, given as `Name=path`.
-    pub(crate) fn keep(&mut self, response: &Value, attributes: &str) {
-        for (name, path) in attributes
-            .split_whitespace()
-            .filter_map(|pair| pair.split_once('='))
-        {
-            if !at(response, path).is_null() {
-                self.set(name, at(response, path).clone());
-            }
+    /// Builds an ID for a resource that has none of its own.
+    pub(crate) fn join_id(&mut self, properties: &[&str]) {
+        let parts = properties.iter().filter(|property| self.has(property));
+        self.id = Vec::from_iter(parts.map(|property| self.text(property))).join("|");
+    }
+
+    /// Stores an attribute, unless the value is null.
+    pub(crate) fn set(&mut self, attribute: &str, value: impl Serialize) {
+        let value = json!(value);
+        if !value.is_null() {
+            self.attributes.insert(attribute.to_owned(), value);
         }
     }
 
-    pub(crate) fn set(&mut self, attribute: &str, value: impl Into<Value>) {
-        self.attributes.insert(attribute.to_owned(), value.into());
+    pub(crate) fn attribute(&self, name: &str) -> &Value {
+        self.attributes.get(name).unwrap_or(&Value::Null)
     }
 
     /// Gives the property a generated name unless it is set. The name is also the resource's first ID.
@@ -292,13 +342,13 @@ impl<'a> Change<'a> {
     pub(crate) fn require_absent(
         &mut self,
         action: &'static str,
-        fields: &str,
+        input: Value,
         path: &str,
     ) -> Progress {
         if !self.is_new() {
             return Ok(());
         }
-        let response = unless_missing(self.call(action, fields))?;
+        let response = tolerate(ErrorKind::NotFound, self.call(action, input))?;
         let found = at(&response, path);
         if found.is_null() || found == "INACTIVE" {
             return Ok(());
@@ -319,8 +369,32 @@ impl<'a> Change<'a> {
 
 /// An attribute that templates cannot read.
 pub(crate) const GENERATED_NAME: &str = "generated name";
-/// Another one, which tells two resources with the same ID apart.
-pub(crate) const SCOPE: &str = "scope of the ID";
+
+/// An empty string or list counts as absent. An empty mapping can choose an option, as `GenerateSecretString: {}` does.
+pub(crate) fn is_set(properties: &Value, property: &str) -> bool {
+    match at(properties, property) {
+        Value::Null => false,
+        Value::Bool(_) | Value::Number(_) | Value::Object(_) => true,
+        Value::String(text) => !text.is_empty(),
+        Value::Array(items) => !items.is_empty(),
+    }
+}
+
+fn value_of<'a>(properties: &'a Value, defaults: &'a Value, property: &str) -> &'a Value {
+    if is_set(properties, property) {
+        at(properties, property)
+    } else {
+        &defaults[property]
+    }
+}
+
+/// Compares the values that a property has in effect.
+pub(crate) fn differs(old: &Value, new: &Value, defaults: &Value, property: &str) -> bool {
+    !is_same(
+        value_of(old, defaults, property),
+        value_of(new, defaults, property),
+    )
+}
 
 /// Returns the distinct items of `list` that `other` lacks.
 pub(crate) fn without(list: &[Value], other: &[Value]) -> Vec<Value> {
@@ -329,12 +403,4 @@ pub(crate) fn without(list: &[Value], other: &[Value]) -> Vec<Value> {
         .filter(|item| seen.insert(item.to_string()))
         .cloned()
         .collect()
-}
-
-/// Returns EC2's `Filter` field.
-pub(crate) fn filter(pairs: &[(&str, &str)]) -> Value {
-    let filters = pairs
-        .iter()
-        .map(|(name, value)| json!({"Name": name, "Value": [value]}));
-    json!({"Filter": Vec::from_iter(filters)})
 }

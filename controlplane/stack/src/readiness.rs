@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use roadstead_core::health::{self, Health, Traffic};
 use roadstead_core::id::{ClusterName, DeploymentId, ServiceId, ServiceName};
+use roadstead_core::state::document::project::express;
 use roadstead_core::state::document::stack::{Stack, Status};
 use roadstead_core::state::document::{self, acme};
-use roadstead_core::state::release::Cause;
+use roadstead_core::state::release::{self, Cause};
 use roadstead_core::state::service::{Service, ServiceStatus};
 use roadstead_core::verdict::{self, Change, Verdict, Witness};
 use roadstead_core::{ClusterState, Timestamp, arn};
@@ -64,6 +65,10 @@ pub(crate) fn check(world: World<'_>, waiting: &Waiting, is_rollback: bool) -> R
         Wait::ServiceDeletion { service } => {
             find_service(world.state, service).map_or(READY, |_| Readiness::Pending(None))
         }
+        Wait::Release(service) => match find_service(world.state, service) {
+            Some(service) => of_release(world.state, &service.id, waiting.since),
+            None => Readiness::Failed("The service was deleted.".to_owned()),
+        },
         Wait::Port(port) => match (world.port_error)(*port) {
             Some(error) => {
                 Readiness::Failed(format!("A load balancer cannot open port {port}: {error}"))
@@ -162,6 +167,27 @@ fn of_deployment(
                 .and_then(|row| row.reason);
             Readiness::Pending(cause.or_else(|| service.problem.clone()))
         }
+    }
+}
+
+/// An update that changes nothing starts no release, so one that ended before the wait `began` does not count.
+fn of_release(state: &ClusterState, service: &ServiceId, began: Timestamp) -> Readiness {
+    let newest = state
+        .releases_of(&service.cluster, &express::name(service))
+        .pop();
+    match newest.filter(|newest| newest.finished_at.is_none_or(|end| end >= began)) {
+        Some(newest) if newest.status.is_active() => Readiness::Pending(None),
+        Some(newest) if newest.status != release::Status::Succeeded => {
+            let reason = newest
+                .failures
+                .first()
+                .map(|failure| failure.reason.as_str());
+            Readiness::Failed(format!(
+                "The deployment failed. {}",
+                reason.unwrap_or_default()
+            ))
+        }
+        _ => READY,
     }
 }
 

@@ -6,6 +6,8 @@ use roadstead_core::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::value::strings;
+
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Resource {
@@ -14,6 +16,22 @@ pub struct Resource {
     pub replaced: Vec<Instance>,
     /// Set until `current` is ready.
     pub waiting: Option<Waiting>,
+    #[serde(default)]
+    pub undo: Option<Undo>,
+}
+
+/// The values that a rollback restores, where the previous template does not have them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Undo {
+    /// The name of the definition that the rollback returns to. The record has no meaning for any other.
+    pub definition: String,
+    /// The resource before the update, with the values that its dynamic references had.
+    pub original: Instance,
+    /// The live values of properties that also change outside the stack. Null for one that the update has not sent.
+    pub overwritten: BTreeMap<String, Value>,
+    /// The rollback has made its change.
+    pub is_applied: bool,
 }
 
 /// One physical resource.
@@ -29,12 +47,18 @@ pub struct Instance {
     pub properties: Value,
     /// The properties as they were sent, if they have dynamic references.
     pub resolved: Option<Value>,
+    /// The values of its dynamic references to SSM parameters.
+    #[serde(default)]
+    pub parameters: BTreeMap<String, String>,
     /// The secrets in its properties, which no message may show.
     pub secrets: Vec<String>,
     pub depends_on: BTreeSet<String>,
     pub retention: Retention,
     /// The operation that created it.
     pub created_in: String,
+    /// The last operation that has compared it with its template.
+    #[serde(default)]
+    pub checked_in: String,
     pub deletion: Option<Waiting>,
     /// The operation that has given up deleting it, and the cause.
     pub undeletable: Option<(String, String)>,
@@ -81,6 +105,8 @@ pub enum Wait {
     ServiceDeletion {
         service: String,
     },
+    /// The newest release of the Express service with this ARN.
+    Release(String),
     Port(u16),
     Certificate(String),
     NestedStack(String),
@@ -100,4 +126,29 @@ impl Resource {
     pub fn is_empty(&self) -> bool {
         self.current.is_none() && self.replaced.is_empty()
     }
+
+    /// Keeps the replaced instances if the current one has `UpdateReplacePolicy: Retain`. Their own policies hold too.
+    pub(crate) fn extend_retention(&mut self) {
+        if let Some(current) = &self.current {
+            for replaced in &mut self.replaced {
+                replaced.retention.on_replacement |= current.retention.on_replacement;
+            }
+        }
+    }
+}
+
+/// Returns a target group's `LoadBalancerArns`. A group is created before its listeners, so the value cannot be stored with it.
+pub(crate) fn load_balancers_of(resources: &BTreeMap<String, Resource>, group: &Instance) -> Value {
+    let users = resources
+        .values()
+        .filter_map(|resource| resource.current.as_ref())
+        .filter(|instance| strings(instance.sent()).any(|text| text == group.id));
+
+    // The ARN of a listener or a rule continues the path `TYPE/NAME/ID` of its load balancer.
+    let arns = users.filter_map(|user| {
+        let (prefix, resource) = user.id.split_once(":listener")?;
+        let path = Vec::from_iter(resource.split('/').skip(1).take(3)).join("/");
+        Some(format!("{prefix}:loadbalancer/{path}"))
+    });
+    BTreeSet::from_iter(arns).into_iter().collect()
 }

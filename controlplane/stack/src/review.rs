@@ -2,7 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use roadstead_core::difference::{self as differences, Difference, Handling};
+use roadstead_core::difference::{
+    self as differences, COGNITO_LOGIN, DEAD_LETTER_QUEUES, Difference, EBS_SNAPSHOTS, EFS_BACKUPS,
+    ENCRYPTION_AT_REST, EXEC_ENCRYPTION, Handling, MANAGED_WAF_RULES, NETWORK_ACL_FILTERS,
+    SERVICE_MESHES, SUBSCRIPTION_FILTERS, VPC_ENDPOINT_POLICIES,
+};
 use roadstead_core::state::settings::Settings;
 use roadstead_core::state::settings::efs::Assumption;
 use roadstead_core::wildcard;
@@ -12,88 +16,97 @@ use crate::graph::{Graph, Node};
 use crate::mixed::Reason;
 use crate::resource::{Ownership, Resource};
 use crate::types;
-use crate::value::{Invalid, UNKNOWN, fields, is_off, text};
+use crate::value::{Invalid, UNKNOWN, fields, is_off, strings, text};
 
-/// A difference, a type without `AWS::`, and the properties that meet it.
+/// A difference, a type without `AWS::`, and the properties that meet it. An empty list means the type itself.
 ///
-/// A property is a path without indexes, which can use `*`. `PATH=A|B` lists values that do not meet it. An empty list means the type.
-const RULES: &[(&Difference, &str, &str)] = &[
+/// A property is a path without indexes. Types and paths can use the wildcard `*`.
+const RULES: &[(&Difference, &str, &[&str])] = &[
+    (&ENCRYPTION_AT_REST, "Logs::LogGroup", &["KmsKeyId"]),
     (
-        &differences::ENCRYPTION_AT_REST,
-        "Logs::LogGroup",
-        "KmsKeyId",
-    ),
-    (
-        &differences::ENCRYPTION_AT_REST,
+        &ENCRYPTION_AT_REST,
         "ECR::Repository",
-        "*.EncryptionType=AES256",
+        &["*.EncryptionType"],
     ),
     (
-        &differences::ENCRYPTION_AT_REST,
+        &ENCRYPTION_AT_REST,
         "ECS::Cluster",
-        "*.ManagedStorageConfiguration.*",
+        &["*.ManagedStorageConfiguration.*"],
     ),
     (
-        &differences::ENCRYPTION_AT_REST,
+        &ENCRYPTION_AT_REST,
         "ECS::Service",
-        "*.Encrypted *.KmsKeyId",
+        &["*.Encrypted", "*.KmsKeyId"],
     ),
     (
-        &differences::ENCRYPTION_AT_REST,
+        &ENCRYPTION_AT_REST,
         "EFS::FileSystem",
-        "Encrypted KmsKeyId",
+        &["Encrypted", "KmsKeyId"],
     ),
+    (&ENCRYPTION_AT_REST, "S3::Bucket", &["*.KMSMasterKeyID"]),
+    (&EFS_BACKUPS, "EFS::FileSystem", &["BackupPolicy.Status"]),
     (
-        &differences::ENCRYPTION_AT_REST,
-        "S3::Bucket",
-        "*.KMSMasterKeyID",
-    ),
-    (
-        &differences::EFS_BACKUPS,
-        "EFS::FileSystem",
-        "BackupPolicy.Status=DISABLED",
-    ),
-    (
-        &differences::NETWORK_ACL_FILTERS,
+        &NETWORK_ACL_FILTERS,
         "EC2::NetworkAclEntry",
-        "Protocol=-1 CidrBlock=0.0.0.0/0 Ipv6CidrBlock=::/0",
+        &["Protocol", "CidrBlock", "Ipv6CidrBlock"],
     ),
+    (&SUBSCRIPTION_FILTERS, "Logs::SubscriptionFilter", &[]),
     (
-        &differences::SUBSCRIPTION_FILTERS,
-        "Logs::SubscriptionFilter",
-        "",
-    ),
-    (
-        &differences::VPC_ENDPOINT_POLICIES,
+        &VPC_ENDPOINT_POLICIES,
         "EC2::VPCEndpoint",
-        "PolicyDocument*",
+        &["PolicyDocument*"],
     ),
     (
-        &differences::COGNITO_LOGIN,
+        &COGNITO_LOGIN,
         "ElasticLoadBalancingV2::Listener*",
-        "*.AuthenticateCognitoConfig.* *.JwtValidationConfig.*",
+        &["*.AuthenticateCognitoConfig.*", "*.JwtValidationConfig.*"],
     ),
     (
-        &differences::DEAD_LETTER_QUEUES,
+        &DEAD_LETTER_QUEUES,
         "*",
-        "Target*.DeadLetterConfig.* RedrivePolicy*",
+        &["Target*.DeadLetterConfig.*", "RedrivePolicy*"],
     ),
     (
-        &differences::MANAGED_WAF_RULES,
+        &MANAGED_WAF_RULES,
         "WAFv2::WebACL",
-        "*.ManagedRuleGroupStatement.Name",
+        &["*.ManagedRuleGroupStatement.Name"],
     ),
-    (&differences::EBS_SNAPSHOTS, "ECS::Service", "*.SnapshotId"),
+    (&EBS_SNAPSHOTS, "ECS::Service", &["*.SnapshotId"]),
     (
-        &differences::EXEC_ENCRYPTION,
+        &EXEC_ENCRYPTION,
         "ECS::Cluster",
-        "*.ExecuteCommandConfiguration.KmsKeyId *EncryptionEnabled",
+        &[
+            "*.ExecuteCommandConfiguration.KmsKeyId",
+            "*EncryptionEnabled",
+        ],
     ),
     (
-        &differences::SERVICE_MESHES,
+        &SERVICE_MESHES,
         "ECS::*",
-        "VpcLatticeConfigurations.* *.Tls.* ProxyConfiguration.*",
+        &[
+            "VpcLatticeConfigurations.*",
+            "*.Tls.*",
+            "ProxyConfiguration.*",
+        ],
     ),
+];
+
+/// The properties in [`RULES`] that have a value which Roadstead honours.
+const HARMLESS: [(&str, &str); 5] = [
+    ("*.EncryptionType", "AES256"),
+    ("BackupPolicy.Status", "DISABLED"),
+    ("Protocol", "-1"),
+    ("CidrBlock", "0.0.0.0/0"),
+    ("Ipv6CidrBlock", "::/0"),
+];
+
+/// The texts by which a `mount` command or a line of /etc/fstab shows in user data.
+const MOUNTS: [&str; 5] = [
+    "-t efs",
+    "-t nfs",
+    " efs defaults",
+    " efs _netdev",
+    " nfs4 ",
 ];
 
 /// The stack as it is now.
@@ -121,6 +134,11 @@ pub fn check(
         managed
             .iter()
             .filter_map(|node| unsupported_properties(graph, node)),
+    );
+    problems.extend(
+        managed
+            .iter()
+            .filter_map(|node| ignored_mount(graph, node, deployed)),
     );
     problems.extend(missing_attributes(graph));
     if let Some(deployed) = deployed {
@@ -185,6 +203,9 @@ fn unmet_differences(nodes: &[&Node], settings: &Settings) -> Vec<String> {
     for node in nodes {
         let mut leaves = Vec::new();
         collect_leaves(&node.preview, String::new(), &mut leaves);
+        if types::allows_everything(&node.preview["PolicyDocument"]) {
+            leaves.retain(|(path, _)| !path.starts_with("PolicyDocument"));
+        }
 
         let type_name = node.type_name.trim_start_matches("AWS::");
         for (difference, types, properties) in RULES
@@ -193,7 +214,7 @@ fn unmet_differences(nodes: &[&Node], settings: &Settings) -> Vec<String> {
         {
             let is_met = properties.is_empty()
                 || properties
-                    .split(' ')
+                    .iter()
                     .any(|rule| leaves.iter().any(|leaf| meets(rule, leaf)));
             if wildcard::matches(types, type_name) && is_met {
                 met.entry(difference.name)
@@ -232,9 +253,9 @@ fn is_allowed(settings: &Settings, difference: &Difference, type_name: &str) -> 
         type_name == "EFS::FileSystem" && settings.efs.assumptions.contains(&assumption)
     };
     settings.accepts(difference)
-        || (*difference == differences::ENCRYPTION_AT_REST
+        || (*difference == ENCRYPTION_AT_REST
             && (settings.encrypted_disks || assumes(Assumption::EncryptedStorage)))
-        || (*difference == differences::EFS_BACKUPS && assumes(Assumption::BackedUp))
+        || (*difference == EFS_BACKUPS && assumes(Assumption::BackedUp))
 }
 
 /// Collects the paths and the values of the scalars that are neither false nor empty.
@@ -254,15 +275,34 @@ fn collect_leaves(value: &Value, path: String, leaves: &mut Vec<(String, String)
 }
 
 fn meets(rule: &str, (path, value): &(String, String)) -> bool {
-    match rule.split_once('=') {
-        // The handler checks the value once it is known.
-        Some((pattern, harmless)) => {
-            wildcard::matches(pattern, path)
-                && value != UNKNOWN
-                && !harmless.split('|').any(|word| word == value)
-        }
-        None => wildcard::matches(rule, path),
-    }
+    // The handler checks such a value once it is known.
+    let is_harmless = HARMLESS
+        .iter()
+        .any(|&(pattern, harmless)| pattern == rule && (value == harmless || value == UNKNOWN));
+    wildcard::matches(rule, path) && !is_harmless
+}
+
+/// No host runs the user data, so a task that relies on its mount would write to one host's disk.
+fn ignored_mount(graph: &Graph, node: &Node, deployed: Option<Deployed<'_>>) -> Option<String> {
+    let mounts = |graph: &Graph| {
+        graph.node(&node.logical_id).is_some_and(|node| {
+            strings(graph.entry(node)).any(|text| MOUNTS.iter().any(|mount| text.contains(mount)))
+        })
+    };
+    let has_user_data = matches!(
+        node.type_name.as_str(),
+        "AWS::AutoScaling::LaunchConfiguration" | "AWS::EC2::LaunchTemplate"
+    );
+
+    // A stack that is deployed with the mount must still be able to update.
+    let is_new = has_user_data && mounts(graph) && !deployed.is_some_and(|old| mounts(old.graph));
+    is_new.then(|| {
+        format!(
+            "{}: its user data mounts a file system, but no host runs user data (ec2-instances). Remove the mount, and give the task \
+             definition a volume with EFSVolumeConfiguration instead of a host path.",
+            node.logical_id
+        )
+    })
 }
 
 fn unsupported_properties(graph: &Graph, node: &Node) -> Option<String> {

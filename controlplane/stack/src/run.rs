@@ -215,7 +215,9 @@ impl Run {
         let resource = self.resources.get(&logical_id);
         let current = resource.and_then(|resource| resource.current.as_ref());
         let current = current.filter(|current| {
-            current.ownership == node.ownership && is_same(&current.properties, &properties)
+            current.ownership == node.ownership
+                && is_same(&current.properties, &properties)
+                && !resource.is_some_and(|resource| self.may_be_stale(resource, current))
         });
 
         match (
@@ -278,9 +280,9 @@ impl Run {
         if node.type_name == "AWS::ECS::Service" {
             inherited.insert(stack::TAG.to_owned(), self.stack.name.clone());
         }
-        resource_type
-            .tags()
-            .inspect(|tags| tags.merge(&mut properties, &inherited));
+        if let Some(tags) = resource_type.tags {
+            tags.merge(&mut properties, &inherited);
+        }
         Ok(properties)
     }
 

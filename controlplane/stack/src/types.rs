@@ -1,9 +1,11 @@
 //! The table of resource types. Replacement and attributes follow AWS's resource schemas.
 //!
-//! `change` describes the notation of requests. One function both creates and updates a resource: in a creation, every property that
-//! is set counts as changed. A property that a template removes must return to its default.
+//! One function both creates and updates a resource: in a creation, every property that differs from its default counts as changed.
+//! A property that a template removes must return to its default.
 
 mod cdk;
+mod code_deploy;
+mod ecr;
 mod ecs;
 mod efs;
 mod elb;
@@ -12,31 +14,45 @@ mod instances;
 mod messaging;
 mod monitoring;
 mod names;
+mod property;
+mod routing;
 mod scaling;
 mod secrets;
 mod security_groups;
+mod services;
 mod tags;
 mod vpc;
 mod waf;
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 
-use crate::change::{Change, Progress};
-use crate::value::{fields, is_same};
+use crate::change::{Change, Fields, Progress, differs, failure};
+use crate::resource::Instance;
+use crate::value::fields;
 pub use cdk::NO_UPDATES;
-pub(crate) use tags::Tags;
+use property::properties;
+pub use property::{Property, Update};
+use tags::Tags;
+pub(crate) use vpc::allows_everything;
 
 pub const NESTED_STACK: &str = "AWS::CloudFormation::Stack";
 
 #[derive(Debug, Clone, Copy)]
 pub struct ResourceType {
     pub name: &'static str,
-    /// The properties whose change replaces the resource.
-    pub fixed: &'static str,
-    pub mutable: &'static str,
-    /// For `Fn::GetAtt`. `Name=$` is the resource's ID.
-    attributes: &'static str,
-    tags: Option<Tags>,
+    /// Without the tags.
+    pub properties: &'static [Property],
+    /// Given the old and the new properties, returns whether the change of a [conditional](Update::Conditional) one replaces it.
+    replaces_if: fn(&Value, &Value) -> bool,
+    /// For `Fn::GetAtt`.
+    attributes: &'static [&'static str],
+    /// An attribute whose value is the resource's ID.
+    id_attribute: Option<&'static str>,
+    /// The properties that tell two resources with the same ID apart.
+    scope: &'static [&'static str],
+    pub(crate) tags: Option<Tags>,
     put: fn(&mut Change<'_>) -> Progress,
     delete: fn(&mut Change<'_>) -> Progress,
 }
@@ -44,9 +60,11 @@ pub struct ResourceType {
 /// The fields that an entry leaves out.
 const BASE: ResourceType = ResourceType {
     name: "",
-    fixed: "",
-    mutable: "",
-    attributes: "",
+    properties: &[],
+    replaces_if: |_, _| true,
+    attributes: &[],
+    id_attribute: None,
+    scope: &[],
     tags: None,
     put: |_| Ok(()),
     delete: |_| Ok(()),
@@ -55,6 +73,8 @@ const BASE: ResourceType = ResourceType {
 pub fn all() -> impl Iterator<Item = &'static ResourceType> {
     let modules = [
         cdk::TYPES,
+        code_deploy::TYPES,
+        ecr::TYPES,
         ecs::TYPES,
         efs::TYPES,
         elb::TYPES,
@@ -63,9 +83,11 @@ pub fn all() -> impl Iterator<Item = &'static ResourceType> {
         messaging::TYPES,
         monitoring::TYPES,
         names::TYPES,
+        routing::TYPES,
         scaling::TYPES,
         secrets::TYPES,
         security_groups::TYPES,
+        services::TYPES,
         vpc::TYPES,
         waf::TYPES,
     ];
@@ -78,22 +100,30 @@ pub fn find(name: &str) -> Option<&'static ResourceType> {
 }
 
 impl ResourceType {
-    pub fn properties(&self) -> impl Iterator<Item = &'static str> {
-        let listed = self
-            .fixed
-            .split_whitespace()
-            .chain(self.mutable.split_whitespace());
-        listed.chain(self.tags.map(|tags| tags.property))
+    /// Includes the tags, but no nested field.
+    pub fn property_names(&self) -> impl Iterator<Item = &'static str> {
+        let names = self.properties.iter().map(|property| property.name);
+        names
+            .filter(|name| !name.contains('.'))
+            .chain(self.tags.map(|tags| tags.property))
     }
 
     pub fn attributes(&self) -> impl Iterator<Item = &'static str> {
-        self.attributes
-            .split_whitespace()
-            .map(|name| name.trim_end_matches("=$"))
+        self.attributes.iter().copied().chain(self.id_attribute)
+    }
+
+    /// Returns the properties that have a default, with its value.
+    #[must_use]
+    pub fn defaults(&self) -> Value {
+        self.properties
+            .iter()
+            .map(|property| (property.name, (property.default)()))
+            .filter(|(_, default)| !default.is_null())
+            .collect()
     }
 
     pub(crate) fn has_property(&self, name: &str) -> bool {
-        self.properties().any(|property| property == name)
+        self.property_names().any(|property| property == name)
     }
 
     pub(crate) fn has_attribute(&self, name: &str) -> bool {
@@ -101,46 +131,78 @@ impl ResourceType {
             .any(|pattern| roadstead_core::wildcard::matches(pattern, name))
     }
 
-    pub(crate) fn is_fixed(&self, property: &str) -> bool {
-        self.fixed.split_whitespace().any(|fixed| fixed == property)
-    }
-
-    pub(crate) fn needs_replacement(&self, old: &Value, new: &Value) -> bool {
-        changed_properties(old, new).any(|property| self.is_fixed(property))
-    }
-
-    pub(crate) fn tags(&self) -> Option<Tags> {
-        self.tags
+    /// Returns the top-level properties whose change needs a new resource.
+    pub(crate) fn replacing(&self, old: &Value, new: &Value) -> Vec<&'static str> {
+        let defaults = self.defaults();
+        self.properties
+            .iter()
+            .filter(|property| match property.update {
+                Update::Replacing => true,
+                Update::Conditional => (self.replaces_if)(old, new),
+                Update::Updatable | Update::Unchangeable => false,
+            })
+            .filter(|property| differs(old, new, &defaults, property.name))
+            .filter_map(|property| property.name.split('.').next())
+            .collect()
     }
 
     pub(crate) fn put(&self, change: &mut Change<'_>) -> Progress {
-        (self.put)(change)?;
+        change.defaults = self.defaults();
+        let forbidden = self.properties.iter().find(|property| {
+            property.update == Update::Unchangeable
+                && !change.is_new()
+                && differs(&change.old, &change.new, &change.defaults, property.name)
+        });
+        if let Some(Property { name, .. }) = forbidden {
+            return Err(failure(format!(
+                "{name} cannot be changed. Restore its value, or declare a new resource with another logical ID."
+            )));
+        }
 
-        for name in self
-            .attributes
-            .split_whitespace()
-            .filter_map(|name| name.strip_suffix("=$"))
-        {
-            change.set(name, change.id.clone());
+        (self.put)(change)?;
+        if let Some(attribute) = self.id_attribute {
+            change.set(attribute, change.id.clone());
         }
         self.tags.map_or(Ok(()), |tags| tags.sync(change))
     }
 
     pub(crate) fn delete(&self, change: &mut Change<'_>) -> Progress {
+        change.defaults = self.defaults();
         (self.delete)(change)
     }
 }
 
+/// Returns the top-level properties whose value differs, once the defaults of the type are filled in.
 pub(crate) fn changed_properties<'a>(
+    type_name: &str,
     old: &'a Value,
     new: &'a Value,
-) -> impl Iterator<Item = &'a str> {
-    let names = std::collections::BTreeSet::from_iter(
-        fields(old)
-            .chain(fields(new))
-            .map(|(name, _)| name.as_str()),
-    );
+) -> BTreeSet<&'a str> {
+    let defaults = find(type_name).map_or(Value::Null, ResourceType::defaults);
+    let names = fields(old)
+        .chain(fields(new))
+        .map(|(name, _)| name.as_str());
+    let [old, new] = [old, new].map(|properties| with_nested_defaults(properties, &defaults));
     names
-        .into_iter()
-        .filter(|name| !is_same(&old[name], &new[name]))
+        .filter(|name| differs(&old, &new, &defaults, name))
+        .collect()
+}
+
+fn with_nested_defaults(properties: &Value, defaults: &Value) -> Value {
+    let mut properties = properties.clone();
+    for (path, default) in fields(defaults) {
+        if let Some((name, field)) = path.split_once('.')
+            && let Some(parent) = properties.get_mut(name)
+        {
+            *parent = parent.take().with_default(field, default);
+        }
+    }
+    properties
+}
+
+/// Returns whether two instances are one physical resource. That happens if a type's creation overwrites an existing resource.
+pub(crate) fn is_same_resource(left: &Instance, right: &Instance) -> bool {
+    let differs_in = |name: &&str| differs(left.sent(), right.sent(), &Value::Null, name);
+    (&left.type_name, &left.id) == (&right.type_name, &right.id)
+        && find(&left.type_name).is_none_or(|found| !found.scope.iter().any(differs_in))
 }

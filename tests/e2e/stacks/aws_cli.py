@@ -72,15 +72,18 @@ IN_PLACE = {
     "AWS::EC2::SubnetNetworkAclAssociation": {"NetworkAclId"},
     "AWS::EC2::SubnetRouteTableAssociation": {"RouteTableId"},
     "AWS::EC2::VPCGatewayAttachment": {"VpcId"},
+    "AWS::ECS::ExpressGatewayService": {"Tags"},
 }
-# Roadstead's API cannot change these, so the resource is replaced.
+# The schemas do not list these as replacing. Roadstead's API cannot change them, and their resources hold no data.
 REPLACING = {
     "AWS::CertificateManager::Certificate": {"ValidationMethod"},
-    "AWS::EC2::LaunchTemplate": {"TagSpecifications"},
-    "AWS::KMS::Key": {"KeySpec", "KeyUsage", "Origin"},
-    "AWS::Logs::LogGroup": {"LogGroupClass"},
-    "AWS::Scheduler::Schedule": {"GroupName"},
-    "AWS::WAFv2::IPSet": {"IPAddressVersion"},
+    "AWS::ServiceDiscovery::Service": {"DnsConfig/NamespaceId"},
+}
+# The schemas have a default for these that is not Roadstead's, or that does not apply when a template removes the property.
+OTHER_DEFAULTS = {
+    "AWS::ECS::ExpressGatewayService": {"HealthCheckPath"},
+    "AWS::ECS::Service": {"AvailabilityZoneRebalancing"},
+    "AWS::KMS::Key": {"KeyPolicy"},
 }
 
 
@@ -133,23 +136,37 @@ def bindings():
     assert not boto3.client("iam").list_roles(PathPrefix="/app/")["Roles"]
 
 
+def read_cell(cell):
+    """Returns the properties in a cell of the reference, with their defaults."""
+    entries = (entry.partition(" ") for entry in cell.split(", ") if entry)
+    return {name.replace(".", "/"): json.loads(default.strip("`") or "null") for name, _, default in entries}
+
+
 def schemas():
     faults = []
     page = (ROOT / "docs/reference/cloudformation.md").read_text()
-    rows = re.findall(r"^\| `(AWS::\S+)` \| (.*) \| (.*) \| (.*) \|$", page, re.MULTILINE)
+    rows = re.findall(r"^\| `(AWS::\S+)` \| (.*) \| (.*) \| (.*) \| (.*) \|$", page, re.MULTILINE)
     assert len(rows) > 60
 
-    for name, *columns in rows:
-        fixed, mutable, attributes = (set(filter(None, column.split(", "))) for column in columns)
+    for name, *cells, attributes in rows:
+        replacing, unchangeable, updatable = map(read_cell, cells)
+        conditional = {path.removesuffix("†") for path in replacing if path.endswith("†")}
+        defaults = {path.removesuffix("†"): default for path, default in (replacing | unchangeable | updatable).items()}
+        replacing = {path for path in replacing if not path.endswith("†")}
+
         schema = PROVIDER_SCHEMA_MANAGER.get_resource_schema("us-east-1", name).schema
+        properties = schema["properties"]
         always, sometimes = ({path.removeprefix("/properties/") for path in schema.get(kind, [])} for kind in REPLACEMENTS)
         known = set(PROVIDER_SCHEMA_MANAGER.get_type_getatts(name, "us-east-1")) | {"Outputs.*"}
+        other_defaults = {path for path, default in defaults.items() if properties.get(path, {}).get("default", default) != default}
 
         differences = {
-            "unknown properties": (fixed | mutable) - set(schema["properties"]),
-            "unknown attributes": attributes - known - set(schema["properties"]),
-            "should replace": (mutable & always) - IN_PLACE.get(name, set()),
-            "should not replace": fixed - always - sometimes - REPLACING.get(name, set()),
+            "unknown properties": {path.split("/")[0] for path in defaults} - set(properties),
+            "unknown attributes": set(filter(None, attributes.split(", "))) - known - set(properties),
+            "should replace": ((set(defaults) - replacing) & always) - IN_PLACE.get(name, set()),
+            "should not always replace": replacing - always - REPLACING.get(name, set()),
+            "should never replace": conditional - sometimes,
+            "other defaults": other_defaults - OTHER_DEFAULTS.get(name, set()),
         }
         faults += [f"{name}: {kind}: {sorted(names)}" for kind, names in differences.items() if names]
     assert not faults, "\n".join(faults)

@@ -1,76 +1,76 @@
-//! Builds a request from its list of fields. The parent module describes the notation.
+//! Builds the request of an API call from a resource's properties.
 
-use serde_json::{Map, Value};
+use serde::Serialize;
+use serde_json::{Map, Value, json};
 
-use super::Change;
-use crate::value::at;
+use crate::value::{at, fields};
 
-impl Change<'_> {
-    /// `properties` are the resource's, or those of an item in one of its lists.
-    pub(crate) fn request(&self, fields: &str, properties: &Value) -> Value {
-        let mut request = Map::new();
-        for field in fields.split_whitespace() {
-            if field == "*" {
-                request.extend(properties.as_object().cloned().into_iter().flatten());
-                continue;
-            }
-            if let Some(name) = field.strip_prefix('-') {
-                request.remove(name);
-                continue;
-            }
+/// Each method returns a JSON object. A value of another kind counts as an object without fields.
+pub(crate) trait Fields {
+    /// Copies the named fields.
+    fn only(&self, names: &[&str]) -> Value;
+    /// Copies all fields but the named ones.
+    fn except(&self, names: &[&str]) -> Value;
+    /// Sets a field. A call omits the fields that are null.
+    fn with(self, name: &str, value: impl Serialize) -> Value;
+    /// Sets a field unless it is set already.
+    fn with_default(self, name: &str, value: impl Serialize) -> Value;
+    /// Sets all fields of `other`.
+    fn merged(self, other: &Value) -> Value;
+    fn renamed(self, old: &str, new: &str) -> Value;
+}
 
-            let (field, default) = field
-                .split_once('|')
-                .map_or((field, None), |(field, default)| (field, Some(default)));
-            let (target, source) = field.split_once('=').unwrap_or((field, field));
-            let value = Some(self.source(source, properties)).filter(|value| !value.is_null());
-            let default =
-                default.map(|text| serde_json::from_str(text).unwrap_or_else(|_| text.into()));
-            if let Some(value) = value.or(default) {
-                insert(&mut request, target, value);
-            }
-        }
-        request.into()
+impl Fields for Value {
+    fn only(&self, names: &[&str]) -> Value {
+        let set = names.iter().filter(|name| !at(self, name).is_null());
+        set.map(|name| (*name, at(self, name).clone())).collect()
     }
 
-    fn source(&self, source: &str, properties: &Value) -> Value {
-        match source.split_at(1) {
-            ("$", "") => self.id.as_str().into(),
-            ("$", attribute) => self.attributes.get(attribute).cloned().unwrap_or_default(),
-            ("'", constant) => constant.into(),
-            ("~", property) => match at(properties, property) {
-                document @ (Value::Array(_) | Value::Object(_)) => document.to_string().into(),
-                text => text.clone(),
-            },
-            _ => at(properties, source).clone(),
+    fn except(&self, names: &[&str]) -> Value {
+        fields(self)
+            .filter(|(name, _)| !names.contains(&name.as_str()))
+            .map(|(name, value)| (name.clone(), value.clone()))
+            .collect()
+    }
+
+    fn with(self, name: &str, value: impl Serialize) -> Value {
+        let mut object = match self {
+            Value::Object(object) => object,
+            _ => Map::new(),
+        };
+        object.insert(name.to_owned(), json!(value));
+        object.into()
+    }
+
+    fn with_default(self, name: &str, value: impl Serialize) -> Value {
+        if at(&self, name).is_null() {
+            self.with(name, value)
+        } else {
+            self
+        }
+    }
+
+    fn merged(self, other: &Value) -> Value {
+        fields(other).fold(self, |object, (name, value)| object.with(name, value))
+    }
+
+    fn renamed(self, old: &str, new: &str) -> Value {
+        match self.get(old) {
+            Some(value) => self.except(&[old]).with(new, value),
+            None => self,
         }
     }
 }
 
-fn insert(request: &mut Map<String, Value>, path: &str, value: Value) {
-    let (name, rest) = path
-        .split_once('.')
-        .map_or((path, None), |(name, rest)| (name, Some(rest)));
-    let (name, is_list) = name
-        .strip_suffix("[]")
-        .map_or((name, false), |name| (name, true));
+/// Returns a document, such as a policy, as JSON text. A template can have it as text or as a mapping.
+pub(crate) fn json_text(document: &Value) -> Value {
+    match document {
+        Value::Array(_) | Value::Object(_) => document.to_string().into(),
+        scalar => scalar.clone(),
+    }
+}
 
-    let value = match rest {
-        Some(rest) => {
-            let existing = request.remove(name).unwrap_or_default();
-            let existing = if is_list {
-                existing[0].clone()
-            } else {
-                existing
-            };
-            let mut inner = existing.as_object().cloned().unwrap_or_default();
-            insert(&mut inner, rest, value);
-            inner.into()
-        }
-        None => value,
-    };
-    request.insert(
-        name.to_owned(),
-        if is_list { vec![value].into() } else { value },
-    );
+/// Returns a request that has only EC2's `Filter` field.
+pub(crate) fn filter(name: &str, value: &str) -> Value {
+    json!({"Filter": [{"Name": name, "Value": [value]}]})
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use roadstead_core::Timestamp;
 use roadstead_core::state::document::stack::{StackEvent, Status};
+use roadstead_wire::ErrorKind;
 
 use super::outcome::{Attempt, Inputs, Outcome};
 use super::{Run, Step};
@@ -171,26 +172,44 @@ impl Run {
         by_policy || is_skipped || instance.ownership == Ownership::Bound
     }
 
+    /// Returns the instance of another logical ID that is the same physical resource, as it is after a logical ID was renamed.
+    pub(super) fn other_owner(&self, logical_id: &str, instance: &Instance) -> Option<&Instance> {
+        self.resources
+            .iter()
+            .filter(|(name, _)| name.as_str() != logical_id)
+            .filter_map(|(_, resource)| resource.current.as_ref())
+            .find(|other| types::is_same_resource(other, instance))
+    }
+
     pub(super) fn delete(&self, target: &Target, inputs: Inputs<'_>) -> Attempt {
         let (mut outcome, name, now) = (self.outcome(), &target.logical_id, inputs.now);
         let instance = target.find(self.edit(&mut outcome, name)).clone();
         let event = |status| self.event(name, &instance.type_name, &instance.id, status, now);
 
-        if self.is_retained(target, &instance) {
+        // The rollback of a rename leaves the resource to its first owner, with that owner's properties.
+        let owner = self.other_owner(name, &instance);
+        let restored = owner.filter(|owner| {
+            self.is_rollback()
+                && owner.ownership == Ownership::Managed
+                && owner.created_in != self.stack.operation.id
+                && owner.sent() != instance.sent()
+        });
+        if restored.is_none() && (owner.is_some() || self.is_retained(target, &instance)) {
             self.remove(&mut outcome, target);
             outcome.events.push(event(Status::DeleteSkipped));
             return Attempt::Done(Box::new(outcome));
         }
 
-        let mut change = Change::new(
-            self.context(name, inputs),
-            instance.sent().clone(),
-            Some(&instance),
-        );
-        let resource_type =
-            types::find(&instance.type_name).filter(|_| instance.ownership == Ownership::Managed);
-        let result =
-            resource_type.map_or(Ok(()), |resource_type| resource_type.delete(&mut change));
+        let properties = restored.unwrap_or(&instance).sent().clone();
+        let mut change = Change::new(self.context(name, inputs), properties);
+        change.start_from(&instance);
+        let result = match types::find(&instance.type_name) {
+            Some(found) if instance.ownership == Ownership::Managed => match restored {
+                Some(_) => found.put(&mut change),
+                None => found.delete(&mut change),
+            },
+            _ => Ok(()),
+        };
 
         let earlier = instance
             .deletion
@@ -215,14 +234,17 @@ impl Run {
             }
             (Ok(()), None) => self.end_deletion(&mut outcome, target, None, now),
             (Err(Stop::Failed(failure)), _) => {
-                match earlier.map(|earlier| now.since(earlier.since)) {
-                    _ if failure.is_not_found() => {
+                match (
+                    failure.kind,
+                    earlier.map(|earlier| now.since(earlier.since)),
+                ) {
+                    (ErrorKind::NotFound, _) => {
                         self.end_deletion(&mut outcome, target, None, now);
                     }
-                    Some(elapsed) if failure.is_in_use() && elapsed < IN_USE_TIMEOUT => {
+                    (ErrorKind::InUse, Some(elapsed)) if elapsed < IN_USE_TIMEOUT => {
                         return Attempt::Postpone;
                     }
-                    None if failure.is_in_use() => {
+                    (ErrorKind::InUse, None) => {
                         target.find(self.edit(&mut outcome, name)).deletion = waiting(Wait::Unused);
                         let reason = Some(self.mask(&format!("Trying again: {}", failure.message)));
                         outcome.events.push(StackEvent {

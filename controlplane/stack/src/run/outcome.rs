@@ -109,10 +109,12 @@ impl Run {
                     .graph()
                     .node(logical_id)
                     .expect("the step is from this graph");
-                if let Some(current) = &mut self.edit(&mut outcome, logical_id).current {
+                let resource = self.edit(&mut outcome, logical_id);
+                if let Some(current) = &mut resource.current {
                     (current.depends_on, current.retention) =
                         (node.depends_on.clone(), node.retention);
                 }
+                resource.extend_retention();
             }
             Step::Complete {
                 logical_id,
@@ -191,6 +193,7 @@ impl Run {
         Context {
             place: inputs.place,
             logical_id,
+            resources: &self.resources,
             capabilities: self
                 .graph
                 .as_ref()

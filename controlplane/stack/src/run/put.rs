@@ -1,17 +1,29 @@
 //! Creates, updates or replaces one resource.
 
+use std::collections::BTreeMap;
+
+use roadstead_core::Timestamp;
+use roadstead_core::state::document::stack::Status;
 use serde_json::{Value, json};
 
 use super::Run;
 use super::outcome::{Attempt, Inputs};
-use crate::change::{Change, Context, SCOPE, Stop};
+use crate::change::{Change, Progress, Stop, reads_parameters};
 use crate::graph::Node;
-use crate::resource::{Instance, Ownership, Wait, Waiting};
+use crate::resource::{Instance, Ownership, Resource, Undo, Waiting};
 use crate::secrets::{self, MASK};
-use crate::types::{self, ResourceType, changed_properties};
-use crate::value::{fields, has_unknown, is_same, text};
+use crate::types::{self, NESTED_STACK, changed_properties, is_same_resource};
+use crate::value::{fields, has_unknown, text};
 
 const MAX_SHOWN_VALUE: usize = 4096;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Effect {
+    /// The template's text may differ, but the values do not.
+    Unchanged,
+    Changed,
+    Replaced,
+}
 
 impl Run {
     pub(super) fn put(&self, logical_id: &str, properties: &Value, inputs: Inputs<'_>) -> Attempt {
@@ -24,69 +36,18 @@ impl Run {
 
         let mut resource = self.edit(&mut outcome, logical_id).clone();
         let before = resource.current.clone();
-        let is_repeated = resource.waiting.take().is_some();
+        let mut change = Change::new(self.context(logical_id, inputs), properties.clone());
+        change.secrets = self.hidden_parameters(properties);
 
-        // A rollback returns to the resource that was replaced. It may need an update too, for a dependency that was replaced.
-        let resource_type =
-            types::find(&node.type_name).filter(|_| node.ownership == Ownership::Managed);
-        let fits = |instance: &Instance| {
-            instance.ownership == node.ownership
-                && instance.type_name == node.type_name
-                && !resource_type.is_some_and(|resource_type| {
-                    resource_type.needs_replacement(&instance.properties, properties)
-                })
-        };
-        let old = match resource.replaced.iter().rposition(fits) {
-            Some(index) if !before.as_ref().is_some_and(fits) => {
-                Some(resource.replaced.remove(index))
-            }
-            _ => resource.current.take_if(|current| fits(current)),
-        };
-        let is_repeated = is_repeated && resource.current.is_none();
-
-        let mut instance = Instance {
-            type_name: node.type_name.clone(),
-            ownership: node.ownership,
-            properties: properties.clone(),
-            depends_on: node.depends_on.clone(),
-            retention: node.retention,
-            created_in: old
-                .as_ref()
-                .map_or(&self.stack.operation.id, |old| &old.created_in)
-                .clone(),
-            ..Instance::default()
-        };
-        let context = Context {
-            is_repeated,
-            ..self.context(logical_id, inputs)
-        };
-        let wait = match resource_type {
-            Some(resource_type) => self.send(resource_type, context, old.as_ref(), &mut instance),
-            None => Ok(describe_unmanaged(&mut instance, context)),
-        };
-        let wait = match wait {
-            Ok(wait) => wait,
+        let effect = match self.converge(node, &mut resource, &mut change, inputs.now) {
+            Ok(effect) => effect,
             Err(Stop::Call(call)) => return Attempt::Call(call),
             Err(Stop::Failed(failure)) => {
-                self.fail(&mut outcome, logical_id, &failure.message, inputs.now);
+                let cause = secrets::mask(&failure.message, &change.secrets);
+                self.fail(&mut outcome, logical_id, &cause, inputs.now);
                 return Attempt::Discard(Box::new(outcome));
             }
         };
-
-        // A call that overwrites its resource has left nothing to clean up.
-        let replaced = resource.current.take().filter(|replaced| {
-            (&replaced.id, replaced.attributes.get(SCOPE))
-                != (&instance.id, instance.attributes.get(SCOPE))
-        });
-        resource.replaced.extend(replaced);
-        outcome.summary = Some(self.summary(node, before.as_ref(), &instance, old.is_none()));
-        resource.current = Some(instance);
-        resource.waiting = wait.map(|wait| Waiting {
-            wait,
-            since: inputs.now,
-            operation: self.stack.operation.id.clone(),
-            reported: None,
-        });
 
         let (status, reason) = match (resource.waiting.is_some(), node.ownership) {
             (true, _) => (begun, Some("Waiting for the resource to become ready")),
@@ -94,55 +55,134 @@ impl Run {
             (false, Ownership::Inert) => (complete, Some("Stored without effect")),
             (false, Ownership::Bound) => (complete, Some("Bound to an existing resource")),
         };
+        outcome.summary = resource
+            .current
+            .as_ref()
+            .filter(|_| effect != Effect::Unchanged)
+            .map(|after| self.summary(node, before.as_ref(), after, effect));
         *self.edit(&mut outcome, logical_id) = resource;
-        self.note(&mut outcome, logical_id, status, reason, inputs.now);
+
+        if effect == Effect::Unchanged {
+            outcome.events.clear();
+        } else {
+            self.note(&mut outcome, logical_id, status, reason, inputs.now);
+        }
         Attempt::Done(Box::new(outcome))
     }
 
-    /// Makes the calls, and fills in the instance's ID and attributes.
-    fn send(
-        &self,
-        resource_type: &ResourceType,
-        context: Context<'_>,
-        old: Option<&Instance>,
-        instance: &mut Instance,
-    ) -> Result<Option<Wait>, Stop> {
-        if let Some(old) =
-            old.filter(|old| !context.is_repeated && is_same(&old.properties, &instance.properties))
-        {
-            *instance = Instance {
-                deletion: None,
-                undeletable: None,
-                ..old.clone()
-            };
-            return Ok(None);
+    /// Returns whether a resource needs a step although its properties have the same text as before.
+    pub(super) fn may_be_stale(&self, resource: &Resource, current: &Instance) -> bool {
+        if self.is_rollback() {
+            return self.undo_of(resource).is_some_and(|undo| !undo.is_applied);
         }
 
-        let mut change = Change::new(context, instance.properties.clone(), old);
-        change
-            .secrets
-            .extend(self.hidden_parameters(&instance.properties));
-        let mut calls = || {
-            // A nested stack resolves its own references, so that its parameters do not show them.
-            if resource_type.name != types::NESTED_STACK {
-                change.resolve(old)?;
+        // A nested stack can read parameters in its own template.
+        self.stack.status == Status::UpdateInProgress
+            && resource.waiting.is_none()
+            && current.checked_in != self.stack.operation.id
+            && (current.type_name == NESTED_STACK || reads_parameters(&current.properties))
+    }
+
+    /// Returns the record that belongs to this update or to its rollback. Updates that fail without a rollback share one.
+    fn undo_of<'a>(&self, resource: &'a Resource) -> Option<&'a Undo> {
+        resource.undo.as_ref().filter(|undo| {
+            if self.is_rollback() {
+                self.stack.definition.as_ref() == Some(&undo.definition)
+            } else {
+                self.stack.previous.as_ref() == Some(&undo.definition) && !undo.is_applied
             }
-            instance.resolved =
-                Some(change.new.clone()).filter(|resolved| *resolved != instance.properties);
-            resource_type.put(&mut change)
+        })
+    }
+
+    /// Makes the calls, and records their result in `resource`.
+    fn converge(
+        &self,
+        node: &Node,
+        resource: &mut Resource,
+        change: &mut Change<'_>,
+        now: Timestamp,
+    ) -> Progress<Effect> {
+        let operation = &self.stack.operation.id;
+        let resource_type =
+            types::find(&node.type_name).filter(|_| node.ownership == Ownership::Managed);
+        let undo = self.undo_of(resource).cloned().or_else(|| {
+            Some(Undo {
+                definition: self.stack.previous.clone()?,
+                original: resource.current.clone()?,
+                overwritten: BTreeMap::new(),
+                is_applied: false,
+            })
+        });
+        let mut instance = Instance {
+            type_name: node.type_name.clone(),
+            ownership: node.ownership,
+            properties: change.new.clone(),
+            depends_on: node.depends_on.clone(),
+            retention: node.retention,
+            created_in: operation.clone(),
+            checked_in: operation.clone(),
+            ..Instance::default()
         };
-        if let Err(mut stop) = calls() {
-            if let Stop::Failed(failure) = &mut stop {
-                failure.message = secrets::mask(&failure.message, &change.secrets);
-            }
-            return Err(stop);
+
+        // A nested stack resolves its own references, so that its parameters do not show them.
+        let is_nested = node.type_name == NESTED_STACK;
+        if resource_type.is_some() && !is_nested {
+            instance.parameters = change.resolve(match &undo {
+                Some(undo) if self.is_rollback() => Some(&undo.original),
+                _ => resource.current.as_ref(),
+            })?;
+            instance.resolved = Some(change.new.clone()).filter(|new| *new != instance.properties);
+        }
+
+        let old = take_updatable(resource, &instance);
+        let displaced = resource.current.take();
+        change.context.is_repeated = resource.waiting.is_some() && displaced.is_none();
+        if let Some(old) = &old {
+            change.start_from(old);
+            instance.created_in.clone_from(&old.created_in);
+        }
+        if let Some(undo) = &undo {
+            change.overwritten.clone_from(&undo.overwritten);
+        }
+
+        let needs_calls = old.is_none()
+            || change.context.is_repeated
+            || !changed_properties(&node.type_name, &change.old, &change.new).is_empty();
+        match resource_type {
+            Some(resource_type) if needs_calls || is_nested => resource_type.put(change)?,
+            None if needs_calls => describe_unmanaged(node, change),
+            _ => {}
         }
 
         change.secrets.sort();
         change.secrets.dedup();
-        (instance.id, instance.attributes, instance.secrets) =
-            (change.id, change.attributes, change.secrets);
-        Ok(change.wait)
+        instance.id.clone_from(&change.id);
+        instance.attributes.clone_from(&change.attributes);
+        instance.secrets.clone_from(&change.secrets);
+
+        // A call that overwrites its resource has left nothing to clean up.
+        let replaced = displaced.filter(|displaced| !is_same_resource(displaced, &instance));
+        let effect = match &replaced {
+            Some(_) => Effect::Replaced,
+            None if needs_calls || change.wait.is_some() => Effect::Changed,
+            None => Effect::Unchanged,
+        };
+
+        resource.replaced.extend(replaced);
+        resource.current = Some(instance);
+        resource.extend_retention();
+        resource.waiting = change.wait.take().map(|wait| Waiting {
+            wait,
+            since: now,
+            operation: operation.clone(),
+            reported: None,
+        });
+        resource.undo = undo.map(|undo| Undo {
+            overwritten: change.overwritten.clone(),
+            is_applied: self.is_rollback(),
+            ..undo
+        });
+        Ok(effect)
     }
 
     /// Returns the `NoEcho` values in a resource's properties. They must stay hidden after the parameter has changed.
@@ -160,7 +200,7 @@ impl Run {
         node: &Node,
         before: Option<&Instance>,
         after: &Instance,
-        is_replaced: bool,
+        effect: Effect,
     ) -> Value {
         let mut summary = json!({"Action": "Add", "LogicalResourceId": node.logical_id, "ResourceType": node.type_name});
         let Some(before) = before else {
@@ -168,8 +208,9 @@ impl Run {
         };
 
         // A function may have encoded a secret, so masking its text is not enough.
-        let is_hidden =
-            !(before.secrets.is_empty() && self.graph().definition.secrets().is_empty());
+        let is_hidden = !(before.secrets.is_empty()
+            && after.secrets.is_empty()
+            && self.graph().definition.secrets().is_empty());
         let show = |value: &Value| {
             let shown = text(value).unwrap_or_else(|| value.to_string());
             (!value.is_null()).then(|| {
@@ -181,17 +222,19 @@ impl Run {
             })
         };
 
-        let details = changed_properties(&before.properties, &after.properties).map(|name| {
-            let is_fixed = types::find(&node.type_name).is_some_and(|resource_type| resource_type.is_fixed(name));
+        let (old, new) = (before.sent(), after.sent());
+        let replacing =
+            types::find(&node.type_name).map_or(Vec::new(), |found| found.replacing(old, new));
+        let details = changed_properties(&node.type_name, old, new).into_iter().map(|name| {
             let is_dynamic = has_unknown(&node.preview[name]);
             json!({
                 "Target": {
                     "Attribute": "Properties",
                     "Name": name,
                     "Path": format!("/Properties/{name}"),
-                    "RequiresRecreation": if is_fixed { "Always" } else { "Never" },
-                    "BeforeValue": show(&before.properties[name]),
-                    "AfterValue": if is_dynamic { Some("{{changeSet:KNOWN_AFTER_APPLY}}".to_owned()) } else { show(&after.properties[name]) },
+                    "RequiresRecreation": if replacing.contains(&name) { "Always" } else { "Never" },
+                    "BeforeValue": show(&old[name]),
+                    "AfterValue": if is_dynamic { Some("{{changeSet:KNOWN_AFTER_APPLY}}".to_owned()) } else { show(&new[name]) },
                 },
                 "Evaluation": "Static",
                 "ChangeSource": "DirectModification",
@@ -200,9 +243,22 @@ impl Run {
 
         summary["Action"] = "Modify".into();
         summary["PhysicalResourceId"] = self.mask_id(&before.id).into();
-        summary["Replacement"] = if is_replaced { "True" } else { "False" }.into();
+        summary["Replacement"] = "False".into();
         summary["Scope"] = json!(["Properties"]);
         summary["Details"] = details.collect();
+
+        if effect == Effect::Replaced {
+            let is_kept = before.retention.on_replacement
+                || after.retention.on_replacement
+                || before.ownership == Ownership::Bound;
+            summary["Replacement"] = "True".into();
+            summary["PolicyAction"] = if is_kept {
+                "ReplaceAndRetain"
+            } else {
+                "ReplaceAndDelete"
+            }
+            .into();
+        }
         summary
     }
 
@@ -216,7 +272,9 @@ impl Run {
         let removed =
             removed.filter_map(|(name, resource)| Some((name, resource.current.as_ref()?)));
         let describe = |(name, instance): (&String, &Instance)| {
-            let is_kept = instance.retention.on_deletion || instance.ownership == Ownership::Bound;
+            let is_kept = instance.retention.on_deletion
+                || instance.ownership == Ownership::Bound
+                || self.other_owner(name, instance).is_some();
             json!({
                 "Action": "Remove",
                 "PolicyAction": if is_kept { "Retain" } else { "Delete" },
@@ -229,31 +287,42 @@ impl Run {
     }
 }
 
+/// Takes the instance that can become `wanted` without a replacement. A rollback thereby returns to the one that was replaced.
+fn take_updatable(resource: &mut Resource, wanted: &Instance) -> Option<Instance> {
+    let resource_type =
+        types::find(&wanted.type_name).filter(|_| wanted.ownership == Ownership::Managed);
+    let fits = |instance: &Instance| {
+        (instance.ownership, &instance.type_name) == (wanted.ownership, &wanted.type_name)
+            && resource_type
+                .is_none_or(|found| found.replacing(instance.sent(), wanted.sent()).is_empty())
+    };
+
+    resource
+        .current
+        .take_if(|current| fits(current))
+        .or_else(|| {
+            let index = resource.replaced.iter().rposition(fits)?;
+            Some(resource.replaced.remove(index))
+        })
+}
+
 /// Fills in the ID and the attributes of a resource that needs no call.
-fn describe_unmanaged(instance: &mut Instance, context: Context<'_>) -> Option<Wait> {
-    if instance.ownership == Ownership::Bound {
-        instance.id = text(&instance.properties["Ref"]).unwrap_or_default();
-        instance.attributes = fields(&instance.properties["Attributes"])
+fn describe_unmanaged(node: &Node, change: &mut Change<'_>) {
+    if node.ownership == Ownership::Bound {
+        change.id = change.text("Ref");
+        change.attributes = fields(&change.new["Attributes"])
             .map(|(name, value)| (name.clone(), value.clone()))
             .collect();
-        return None;
+        return;
     }
 
-    let (place, name) = (context.place, context.logical_id);
-    let name = format!("{:.24}-{name:.24}-{}", place.stack_name, context.nonce);
-    let (id, arn) = if instance.type_name == "AWS::SNS::Topic" {
-        let arn = format!("arn:aws:sns:{}:{}:{name}", place.region, place.account);
-        (arn.clone(), arn)
+    let (stack, name) = (&change.context.place.stack_name, &node.logical_id);
+    let name = format!("{stack:.24}-{name:.24}-{}", change.context.nonce);
+    if node.type_name == "AWS::SNS::Topic" {
+        change.id = change.arn("sns", &name);
+        change.set("Arn", change.id.clone());
     } else {
-        (
-            name.clone(),
-            format!(
-                "arn:aws:lambda:{}:{}:function:{name}",
-                place.region, place.account
-            ),
-        )
-    };
-    instance.id = id;
-    instance.attributes.insert("Arn".to_owned(), arn.into());
-    None
+        change.set("Arn", change.arn("lambda", &format!("function:{name}")));
+        change.id = name;
+    }
 }

@@ -42,6 +42,7 @@ fn waiting_stack() -> Run {
             ..Instance::default()
         }),
         replaced: Vec::new(),
+        undo: None,
         waiting: Some(Waiting {
             wait,
             since: Timestamp(0),

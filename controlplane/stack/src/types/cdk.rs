@@ -1,12 +1,13 @@
 //! Nested stacks, the bucket of `cdk bootstrap`, and the custom resources of CDK that Roadstead implements without their functions.
 
+use roadstead_wire::ErrorKind;
 use serde_json::{Value, json};
 
 use super::monitoring::sync_retention;
 use super::security_groups::{EGRESS, INGRESS, allow_all, authorize, revoke};
 use super::tags::{self, Tags};
-use super::{BASE, NESTED_STACK, ResourceType};
-use crate::change::{Change, Progress, Stop, failure};
+use super::{BASE, NESTED_STACK, ResourceType, properties};
+use crate::change::{Change, Fields, Progress, Stop, failure, tolerate};
 use crate::resource::Wait;
 use crate::value::{at, fields, items};
 
@@ -16,42 +17,45 @@ pub const NO_UPDATES: &str = "NoUpdates";
 pub(super) const TYPES: &[ResourceType] = &[
     ResourceType {
         name: NESTED_STACK,
-        mutable: "TemplateURL Parameters TimeoutInMinutes",
-        attributes: "Outputs.*",
+        properties: properties! { Updatable: TemplateURL, Parameters, TimeoutInMinutes; },
+        attributes: &["Outputs.*"],
         // The tags are part of the nested stack's definition.
         tags: Some(Tags::INLINE),
         put: put_nested_stack,
         delete: |change| {
             change.wait = Some(Wait::NestedDeletion(change.id.clone()));
-            change.send("cloudformation:DeleteStack", "StackName=$")
+            change.send(
+                "cloudformation:DeleteStack",
+                json!({"StackName": change.id}),
+            )
         },
         ..BASE
     },
     ResourceType {
         // It is always private and encrypted, and its files expire. `mixed` admits only the bucket of the bootstrap stack.
         name: "AWS::S3::Bucket",
-        fixed: "BucketName",
-        mutable: "AccessControl BucketEncryption PublicAccessBlockConfiguration VersioningConfiguration LifecycleConfiguration",
-        attributes: "Arn RegionalDomainName",
+        properties: properties! {
+            Replacing: BucketName;
+            Updatable: AccessControl, BucketEncryption, PublicAccessBlockConfiguration, VersioningConfiguration, LifecycleConfiguration;
+        },
+        attributes: &["Arn", "RegionalDomainName"],
         put: |change| {
             change.id = change.text("BucketName");
             change.set("Arn", format!("arn:aws:s3:::{}", change.id));
-            change.set(
-                "RegionalDomainName",
-                format!(
-                    "{}.s3.{}.amazonaws.com",
-                    change.id, change.context.place.region
-                ),
-            );
-            change.send("s3:CreateBucket", "Bucket=$")
+            let region = &change.context.place.region;
+            let domain = format!("{}.s3.{region}.amazonaws.com", change.id);
+            change.set("RegionalDomainName", domain);
+            change.send("s3:CreateBucket", json!({"Bucket": change.id}))
         },
-        delete: |change| change.send("s3:DeleteBucket", "Bucket=$"),
+        delete: |change| change.send("s3:DeleteBucket", json!({"Bucket": change.id})),
         ..BASE
     },
     ResourceType {
         name: "AWS::S3::BucketPolicy",
-        fixed: "Bucket",
-        mutable: "PolicyDocument",
+        properties: properties! {
+            Replacing: Bucket;
+            Updatable: PolicyDocument;
+        },
         put: |change| {
             change.id = change.text("Bucket");
             let requires_tls = |statement: &Value| {
@@ -72,8 +76,10 @@ pub(super) const TYPES: &[ResourceType] = &[
     },
     ResourceType {
         name: "Custom::VpcRestrictDefaultSG",
-        fixed: "DefaultSecurityGroupId",
-        mutable: "ServiceToken Account",
+        properties: properties! {
+            Replacing: DefaultSecurityGroupId;
+            Updatable: ServiceToken, Account;
+        },
         put: |change| {
             change.id = change.text("DefaultSecurityGroupId");
             let group = change.id.clone();
@@ -89,27 +95,29 @@ pub(super) const TYPES: &[ResourceType] = &[
     },
     ResourceType {
         name: "Custom::LogRetention",
-        fixed: "LogGroupName",
-        mutable: "ServiceToken RetentionInDays RemovalPolicy SdkRetry",
-        attributes: "LogGroupName=$",
+        properties: properties! {
+            Replacing: LogGroupName;
+            Updatable: ServiceToken, RetentionInDays, RemovalPolicy, SdkRetry;
+        },
+        id_attribute: Some("LogGroupName"),
         put: |change| {
             change.id = change.text("LogGroupName");
-            match change.send("logs:CreateLogGroup", "LogGroupName") {
-                Err(Stop::Failed(failure)) if failure.code.contains("AlreadyExists") => {}
-                result => result?,
-            }
+            let created = change.call("logs:CreateLogGroup", json!({"logGroupName": change.id}));
+            tolerate(ErrorKind::AlreadyExists, created)?;
             sync_retention(change)
         },
         delete: |change| match change.text("RemovalPolicy").as_str() {
-            "destroy" => change.send("logs:DeleteLogGroup", "LogGroupName"),
+            "destroy" => change.send("logs:DeleteLogGroup", json!({"logGroupName": change.id})),
             _ => Ok(()),
         },
         ..BASE
     },
     ResourceType {
         name: "Custom::ECRAutoDeleteImages",
-        fixed: "RepositoryName",
-        mutable: "ServiceToken",
+        properties: properties! {
+            Replacing: RepositoryName;
+            Updatable: ServiceToken;
+        },
         put: |change| {
             change.id = change.text("RepositoryName");
             Ok(())
@@ -126,25 +134,26 @@ fn from_itself(group: &str) -> Value {
 fn put_nested_stack(change: &mut Change<'_>) -> Progress {
     let parameters = fields(&change.new["Parameters"])
         .map(|(name, value)| json!({"ParameterKey": name, "ParameterValue": value}));
-    let request = json!({"Parameters": Vec::from_iter(parameters), "Capabilities": change.context.capabilities});
+    let request = json!({"Parameters": Vec::from_iter(parameters), "Capabilities": change.context.capabilities, "Tags": change.new["Tags"]});
 
     if change.is_new() {
         change.name("StackName", 128);
-        let stack = change.call_with(
+        let stack = change.values(&["StackName", "TemplateURL", "TimeoutInMinutes"]);
+        change.create(
             "cloudformation:CreateStack",
-            "StackName TemplateURL TimeoutInMinutes Tags",
-            request,
+            request.merged(&stack),
+            "StackId",
         )?;
-        change.take_id(&stack, "StackId")?;
     } else if !change.context.is_rollback {
         // The nested stack follows a rollback by itself. Its template may have expired from the bucket.
-        let template = if change.changed("TemplateURL") {
-            "TemplateURL"
+        let stack = if change.changed(&["TemplateURL"]) {
+            json!({"StackName": change.id, "TemplateURL": change["TemplateURL"]})
         } else {
-            "UsePreviousTemplate='true"
+            json!({"StackName": change.id, "UsePreviousTemplate": true})
         };
-        let fields = format!("StackName=$ Tags {template}");
-        match change.call_with("cloudformation:UpdateStack", &fields, request) {
+        // A request without tags would keep the old ones.
+        let request = request.merged(&stack).with_default("Tags", "");
+        match change.call("cloudformation:UpdateStack", request) {
             Err(Stop::Failed(failure)) if failure.code == NO_UPDATES => return Ok(()),
             result => result?,
         };
@@ -157,8 +166,7 @@ fn put_nested_stack(change: &mut Change<'_>) -> Progress {
 /// As in CDK, the repository's tag must still ask for it. Otherwise turning the option off would delete the images.
 fn empty_repository(change: &mut Change<'_>) -> Progress {
     let arn = change.arn("ecr", &format!("repository/{}", change.id));
-    let repository =
-        change.call_with("ecr:ListTagsForResource", "", json!({"resourceArn": arn}))?;
+    let repository = change.call("ecr:ListTagsForResource", json!({"resourceArn": arn}))?;
     if !tags::read(&repository["tags"]).contains_key("aws-cdk:auto-delete-images") {
         return Ok(());
     }
@@ -166,22 +174,16 @@ fn empty_repository(change: &mut Change<'_>) -> Progress {
     // Deleting images is not part of the transaction, so the list does not shrink. It is safe to repeat.
     let mut next = Value::Null;
     loop {
-        let page = change.call_with(
-            "ecr:ListImages",
-            "RepositoryName maxResults='100",
-            json!({"nextToken": next}),
-        )?;
+        let request = json!({"repositoryName": change.id, "maxResults": 100, "nextToken": next});
+        let page = change.call("ecr:ListImages", request)?;
         let digests = Vec::from_iter(
             items(&page["imageIds"])
                 .iter()
                 .map(|id| json!({"imageDigest": id["imageDigest"]})),
         );
         if !digests.is_empty() {
-            change.call_with(
-                "ecr:BatchDeleteImage",
-                "RepositoryName",
-                json!({"imageIds": digests}),
-            )?;
+            let request = json!({"repositoryName": change.id, "imageIds": digests});
+            change.send("ecr:BatchDeleteImage", request)?;
         }
 
         next = page["nextToken"].clone();

@@ -1,8 +1,11 @@
 //! EFS file systems.
 
+use serde_json::json;
+
 use super::tags::{Tags, style};
-use super::{BASE, ResourceType};
-use crate::change::{Change, Progress};
+use super::{BASE, ResourceType, properties};
+use crate::change::{Change, Fields, Progress};
+use crate::value::at;
 
 macro_rules! efs {
     ($operation:literal) => {
@@ -10,91 +13,106 @@ macro_rules! efs {
     };
 }
 
-const TAGS: Tags = style(efs!("TagResource"), efs!("UntagResource"), "ResourceId=$");
+const TAGS: Tags = style(
+    efs!("TagResource"),
+    efs!("UntagResource"),
+    |change| json!({"ResourceId": change.id}),
+);
 
 pub(super) const TYPES: &[ResourceType] = &[
     ResourceType {
         name: "AWS::EFS::FileSystem",
-        fixed: "Encrypted KmsKeyId PerformanceMode AvailabilityZoneName",
-        mutable: "ThroughputMode ProvisionedThroughputInMibps BackupPolicy FileSystemPolicy LifecyclePolicies",
-        attributes: "FileSystemId=$ Arn",
+        properties: properties! {
+            Replacing: Encrypted = false, KmsKeyId, PerformanceMode = "generalPurpose", AvailabilityZoneName;
+            Updatable: ThroughputMode = "bursting", ProvisionedThroughputInMibps, BackupPolicy = {"Status": "DISABLED"}, FileSystemPolicy,
+                LifecyclePolicies;
+        },
+        attributes: &["Arn"],
+        id_attribute: Some("FileSystemId"),
         tags: Some(Tags {
             property: "FileSystemTags",
             ..TAGS
         }),
         put: put_file_system,
-        delete: |change| change.send(efs!("DeleteFileSystem"), "FileSystemId=$"),
+        delete: |change| change.send(efs!("DeleteFileSystem"), json!({"FileSystemId": change.id})),
+        ..BASE
     },
     ResourceType {
         name: "AWS::EFS::MountTarget",
-        fixed: "FileSystemId SubnetId IpAddress",
-        mutable: "SecurityGroups",
-        attributes: "Id=$ IpAddress",
+        properties: properties! {
+            Replacing: FileSystemId, SubnetId, IpAddress;
+            Updatable: SecurityGroups;
+        },
+        attributes: &["IpAddress"],
+        id_attribute: Some("Id"),
         put: |change| {
-            let target = change.create(efs!("CreateMountTarget"), "*", "MountTargetId")?;
-            change.keep(&target, "IpAddress=IpAddress");
-            if change.updated("SecurityGroups") {
-                change.send(
-                    efs!("ModifyMountTargetSecurityGroups"),
-                    "MountTargetId=$ SecurityGroups",
-                )?;
+            let request = change.new.clone();
+            let created = change.create(efs!("CreateMountTarget"), request, "MountTargetId")?;
+            change.set("IpAddress", at(&created, "IpAddress"));
+            if change.updated(&["SecurityGroups"]) {
+                let request =
+                    json!({"MountTargetId": change.id, "SecurityGroups": change["SecurityGroups"]});
+                change.send(efs!("ModifyMountTargetSecurityGroups"), request)?;
             }
             Ok(())
         },
-        delete: |change| change.send(efs!("DeleteMountTarget"), "MountTargetId=$"),
+        delete: |change| {
+            change.send(
+                efs!("DeleteMountTarget"),
+                json!({"MountTargetId": change.id}),
+            )
+        },
         ..BASE
     },
     ResourceType {
         name: "AWS::EFS::AccessPoint",
-        fixed: "FileSystemId PosixUser RootDirectory ClientToken",
-        attributes: "AccessPointId=$ Arn",
+        properties: properties! { Replacing: FileSystemId, PosixUser, RootDirectory = {"Path": "/"}, ClientToken; },
+        attributes: &["Arn"],
+        id_attribute: Some("AccessPointId"),
         tags: Some(Tags {
             property: "AccessPointTags",
             ..TAGS
         }),
         put: |change| {
-            let fields = format!("* -AccessPointTags ClientToken|t{}", change.context.nonce);
-            let point = change.create(efs!("CreateAccessPoint"), &fields, "AccessPointId")?;
-            change.keep(&point, "Arn=AccessPointArn");
+            let request = change.new.except(&["AccessPointTags"]);
+            let request = request.with_default("ClientToken", change.context.nonce);
+            let created = change.create(efs!("CreateAccessPoint"), request, "AccessPointId")?;
+            change.set("Arn", at(&created, "AccessPointArn"));
             Ok(())
         },
-        delete: |change| change.send(efs!("DeleteAccessPoint"), "AccessPointId=$"),
+        delete: |change| {
+            change.send(
+                efs!("DeleteAccessPoint"),
+                json!({"AccessPointId": change.id}),
+            )
+        },
         ..BASE
     },
 ];
 
 fn put_file_system(change: &mut Change<'_>) -> Progress {
     // A tag can choose the NFS export, so the tags are part of the creation.
-    let fields = format!(
-        "Encrypted KmsKeyId PerformanceMode AvailabilityZoneName ThroughputMode ProvisionedThroughputInMibps Tags=FileSystemTags \
-         Backup='false CreationToken='{}",
-        change.context.nonce
-    );
-    let system = change.create(efs!("CreateFileSystem"), &fields, "FileSystemId")?;
-    change.keep(&system, "Arn=FileSystemArn");
+    let request = change
+        .new
+        .except(&["BackupPolicy", "FileSystemPolicy", "LifecyclePolicies"])
+        .renamed("FileSystemTags", "Tags")
+        .with("Backup", false)
+        .with("CreationToken", change.context.nonce);
+    let created = change.create(efs!("CreateFileSystem"), request, "FileSystemId")?;
+    change.set("Arn", at(&created, "FileSystemArn"));
 
-    if change.updated("ThroughputMode ProvisionedThroughputInMibps") {
-        change.send(
-            efs!("UpdateFileSystem"),
-            "FileSystemId=$ ThroughputMode|bursting ProvisionedThroughputInMibps",
-        )?;
+    let system = json!({"FileSystemId": change.id});
+    if !change.is_new() {
+        let throughput = ["ThroughputMode", "ProvisionedThroughputInMibps"];
+        change.sync(&throughput, efs!("UpdateFileSystem"), &system)?;
     }
+    change.sync(&["BackupPolicy"], efs!("PutBackupPolicy"), &system)?;
     change.sync(
-        "BackupPolicy",
-        efs!("PutBackupPolicy"),
-        r#"FileSystemId=$ BackupPolicy|{"Status":"DISABLED"}"#,
-    )?;
-    change.sync(
-        "LifecyclePolicies",
+        &["LifecyclePolicies"],
         efs!("PutLifecycleConfiguration"),
-        "FileSystemId=$ LifecyclePolicies",
+        &system,
     )?;
-    change.put_or_remove(
-        "FileSystemPolicy",
-        (
-            efs!("PutFileSystemPolicy"),
-            "FileSystemId=$ Policy=~FileSystemPolicy",
-        ),
-        (efs!("DeleteFileSystemPolicy"), "FileSystemId=$"),
-    )
+
+    let calls = [efs!("PutFileSystemPolicy"), efs!("DeleteFileSystemPolicy")];
+    change.put_or_remove("FileSystemPolicy", calls, &system, "Policy")
 }

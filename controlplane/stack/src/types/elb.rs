@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::tags::{Tags, style};
-use super::{BASE, ResourceType};
-use crate::change::{Change, Progress, without};
+use super::{BASE, ResourceType, properties};
+use crate::change::{Change, Fields, Progress, without};
 use crate::resource::Wait;
 use crate::value::{at, items};
 
@@ -14,87 +14,145 @@ macro_rules! elb {
     };
 }
 
-const TAGS: Option<Tags> = Some(style(
+const TAGS: Tags = style(
     elb!("AddTags"),
     elb!("RemoveTags"),
-    "ResourceArns[]=$",
-));
+    |change| json!({"ResourceArns": [change.id]}),
+);
+const LISTENER_CERTIFICATE: &str = "AWS::ElasticLoadBalancingV2::ListenerCertificate";
 const MAX_NAME: usize = 32;
-const HEALTH_CHECK: &str = "HealthCheckEnabled HealthCheckIntervalSeconds HealthCheckPath HealthCheckPort HealthCheckProtocol \
-    HealthCheckTimeoutSeconds HealthyThresholdCount UnhealthyThresholdCount Matcher";
+const HEALTH_CHECK: &[&str] = &[
+    "HealthCheckEnabled",
+    "HealthCheckIntervalSeconds",
+    "HealthCheckPath",
+    "HealthCheckPort",
+    "HealthCheckProtocol",
+    "HealthCheckTimeoutSeconds",
+    "HealthyThresholdCount",
+    "UnhealthyThresholdCount",
+    "Matcher",
+];
 
 pub(super) const TYPES: &[ResourceType] = &[
     ResourceType {
         name: "AWS::ElasticLoadBalancingV2::LoadBalancer",
-        fixed: "Name Scheme Type",
-        mutable: "Subnets SecurityGroups IpAddressType LoadBalancerAttributes",
-        attributes: "LoadBalancerArn=$ LoadBalancerName LoadBalancerFullName DNSName CanonicalHostedZoneID SecurityGroups",
-        tags: TAGS,
+        properties: properties! {
+            Replacing: Name, Scheme = "internet-facing", Type = "application";
+            Updatable: Subnets, SecurityGroups, IpAddressType = "ipv4", LoadBalancerAttributes;
+        },
+        attributes: &[
+            "LoadBalancerName",
+            "LoadBalancerFullName",
+            "DNSName",
+            "CanonicalHostedZoneID",
+            "SecurityGroups",
+        ],
+        id_attribute: Some("LoadBalancerArn"),
+        tags: Some(TAGS),
         put: put_load_balancer,
-        delete: |change| change.send(elb!("DeleteLoadBalancer"), "LoadBalancerArn=$"),
+        delete: |change| {
+            change.send(
+                elb!("DeleteLoadBalancer"),
+                json!({"LoadBalancerArn": change.id}),
+            )
+        },
+        ..BASE
     },
     ResourceType {
         name: "AWS::ElasticLoadBalancingV2::TargetGroup",
-        fixed: "Name Port Protocol ProtocolVersion TargetType VpcId IpAddressType",
-        mutable: "HealthCheckEnabled HealthCheckIntervalSeconds HealthCheckPath HealthCheckPort HealthCheckProtocol \
-            HealthCheckTimeoutSeconds HealthyThresholdCount UnhealthyThresholdCount Matcher TargetGroupAttributes Targets",
-        attributes: "TargetGroupArn=$ TargetGroupName TargetGroupFullName",
-        tags: TAGS,
+        properties: properties! {
+            Replacing: Name, Port, Protocol, ProtocolVersion = "HTTP1", TargetType = "instance", VpcId, IpAddressType = "ipv4";
+            Updatable: HealthCheckEnabled = true, HealthCheckIntervalSeconds = 30, HealthCheckPath, HealthCheckPort = "traffic-port",
+                HealthCheckProtocol, HealthCheckTimeoutSeconds, HealthyThresholdCount = 5, UnhealthyThresholdCount = 2, Matcher,
+                TargetGroupAttributes, Targets;
+        },
+        attributes: &["TargetGroupName", "TargetGroupFullName", "LoadBalancerArns"],
+        id_attribute: Some("TargetGroupArn"),
+        tags: Some(TAGS),
         put: put_target_group,
-        delete: |change| change.send(elb!("DeleteTargetGroup"), "TargetGroupArn=$"),
+        delete: |change| {
+            change.send(
+                elb!("DeleteTargetGroup"),
+                json!({"TargetGroupArn": change.id}),
+            )
+        },
+        ..BASE
     },
     ResourceType {
         name: "AWS::ElasticLoadBalancingV2::Listener",
-        fixed: "LoadBalancerArn",
-        mutable: "Port Protocol DefaultActions Certificates SslPolicy MutualAuthentication ListenerAttributes",
-        attributes: "ListenerArn=$",
-        tags: TAGS,
+        properties: properties! {
+            Replacing: LoadBalancerArn;
+            Updatable: Port, Protocol, DefaultActions, Certificates, SslPolicy, MutualAuthentication = {"Mode": "off"}, ListenerAttributes;
+        },
+        id_attribute: Some("ListenerArn"),
+        tags: Some(TAGS),
         put: put_listener,
-        delete: |change| change.send(elb!("DeleteListener"), "ListenerArn=$"),
+        delete: |change| change.send(elb!("DeleteListener"), json!({"ListenerArn": change.id})),
+        ..BASE
     },
     ResourceType {
         name: "AWS::ElasticLoadBalancingV2::ListenerRule",
-        fixed: "ListenerArn",
-        mutable: "Priority Conditions Actions Transforms",
-        attributes: "RuleArn=$",
-        tags: TAGS,
+        properties: properties! {
+            Replacing: ListenerArn;
+            Updatable: Priority, Conditions, Actions, Transforms;
+        },
+        id_attribute: Some("RuleArn"),
+        tags: Some(TAGS),
         put: put_rule,
-        delete: |change| change.send(elb!("DeleteRule"), "RuleArn=$"),
+        delete: |change| change.send(elb!("DeleteRule"), json!({"RuleArn": change.id})),
+        ..BASE
     },
     ResourceType {
-        name: "AWS::ElasticLoadBalancingV2::ListenerCertificate",
-        fixed: "ListenerArn",
-        mutable: "Certificates",
-        put: |change| {
-            change.id = format!(
-                "{}|{}",
-                change.text("ListenerArn"),
-                change.context.logical_id
-            );
-            let calls = [
-                elb!("RemoveListenerCertificates"),
-                elb!("AddListenerCertificates"),
-            ];
-            sync_list(change, "Certificates", calls, "ListenerArn")
+        name: LISTENER_CERTIFICATE,
+        properties: properties! {
+            Replacing: ListenerArn;
+            Updatable: Certificates;
         },
-        delete: |change| change.send(elb!("RemoveListenerCertificates"), "*"),
+        put: |change| {
+            let listener = change.text("ListenerArn");
+            change.id = format!("{listener}|{}", change.context.logical_id);
+            sync_certificates(change)
+        },
+        delete: |change| {
+            change.new = change.new.only(&["ListenerArn"]);
+            sync_certificates(change)
+        },
         ..BASE
     },
 ];
 
+/// Sends the items that a list has lost, and then those that it has gained.
 fn sync_list(
     change: &mut Change<'_>,
     property: &str,
+    (removed, added): (Vec<Value>, Vec<Value>),
     [remove, add]: [&'static str; 2],
-    resource: &str,
+    resource: &Value,
 ) -> Progress {
-    let (removed, added) = change.difference(property);
     for (action, entries) in [(remove, removed), (add, added)] {
         if !entries.is_empty() {
-            change.call_with(action, resource, json!({property: entries}))?;
+            change.send(action, resource.clone().with(property, entries))?;
         }
     }
     Ok(())
+}
+
+fn sync_certificates(change: &mut Change<'_>) -> Progress {
+    let (mut removed, added) = change.difference("Certificates");
+    for other in change.others() {
+        if other.type_name == LISTENER_CERTIFICATE
+            && other.sent()["ListenerArn"] == change["ListenerArn"]
+        {
+            removed = without(&removed, items(&other.sent()["Certificates"]));
+        }
+    }
+
+    let calls = [
+        elb!("RemoveListenerCertificates"),
+        elb!("AddListenerCertificates"),
+    ];
+    let listener = change.values(&["ListenerArn"]);
+    sync_list(change, "Certificates", (removed, added), calls, &listener)
 }
 
 /// An attribute that the template removes returns to the value that the resource was created with.
@@ -102,32 +160,29 @@ fn sync_attributes(
     change: &mut Change<'_>,
     property: &str,
     [describe, modify]: [&'static str; 2],
-    resource: &str,
+    resource: Value,
 ) -> Progress {
     const DEFAULTS: &str = "default attributes";
-    if !change.changed(property) {
+    if !change.changed(&[property]) {
         return Ok(());
     }
-    if !change.attributes.contains_key(DEFAULTS) {
-        let response = change.call(describe, resource)?;
-        change.set(DEFAULTS, response["Attributes"].clone());
+    if change.attribute(DEFAULTS).is_null() {
+        let response = change.call(describe, resource.clone())?;
+        change.set(DEFAULTS, &response["Attributes"]);
     }
 
     let keys = |properties: &Value| {
-        Vec::from_iter(
-            items(&properties[property])
-                .iter()
-                .map(|pair| at(pair, "Key").clone()),
-        )
+        let pairs = items(&properties[property]).iter();
+        Vec::from_iter(pairs.map(|pair| at(pair, "Key").clone()))
     };
     let removed = without(&keys(&change.old), &keys(&change.new));
-    let defaults = items(&change.attributes[DEFAULTS])
+    let defaults = items(change.attribute(DEFAULTS))
         .iter()
         .filter(|pair| removed.contains(&pair["Key"]));
-    let attributes = Vec::from_iter(items(&change.new[property]).iter().chain(defaults).cloned());
+    let attributes = Vec::from_iter(items(&change[property]).iter().chain(defaults).cloned());
 
     if !attributes.is_empty() {
-        change.call_with(modify, resource, json!({"Attributes": attributes}))?;
+        change.send(modify, resource.with("Attributes", attributes))?;
     }
     Ok(())
 }
@@ -140,112 +195,118 @@ fn full_name(arn: &str) -> String {
 
 fn put_load_balancer(change: &mut Change<'_>) -> Progress {
     change.name("Name", MAX_NAME);
-    change.require_absent(
-        elb!("DescribeLoadBalancers"),
-        "Names[]=Name",
-        "LoadBalancers.0",
-    )?;
-    let created = change.create(
-        elb!("CreateLoadBalancer"),
-        "* -Tags -LoadBalancerAttributes",
-        "LoadBalancers.0.LoadBalancerArn",
-    )?;
-    change.keep(
-        at(&created, "LoadBalancers.0"),
-        "LoadBalancerName=LoadBalancerName DNSName=DNSName CanonicalHostedZoneID=CanonicalHostedZoneId",
+    let names = json!({"Names": [change["Name"]]});
+    change.require_absent(elb!("DescribeLoadBalancers"), names, "LoadBalancers.0")?;
+    let request = change.new.except(&["Tags", "LoadBalancerAttributes"]);
+    let id = "LoadBalancers.0.LoadBalancerArn";
+    let response = change.create(elb!("CreateLoadBalancer"), request, id)?;
+
+    let created = at(&response, "LoadBalancers.0");
+    change.set("LoadBalancerName", at(created, "LoadBalancerName"));
+    change.set("DNSName", at(created, "DNSName"));
+    change.set(
+        "CanonicalHostedZoneID",
+        at(created, "CanonicalHostedZoneId"),
     );
     change.set("LoadBalancerFullName", full_name(&change.id));
-    change.set(
-        "SecurityGroups",
-        items(&change.new["SecurityGroups"]).to_vec(),
-    );
+    change.set("SecurityGroups", items(&change["SecurityGroups"]).to_vec());
 
+    let balancer = json!({"LoadBalancerArn": change.id});
     if !change.is_new() {
-        change.sync("Subnets", elb!("SetSubnets"), "LoadBalancerArn=$ Subnets")?;
-        change.sync(
-            "SecurityGroups",
-            elb!("SetSecurityGroups"),
-            "LoadBalancerArn=$ SecurityGroups",
-        )?;
-        change.sync(
-            "IpAddressType",
-            elb!("SetIpAddressType"),
-            "LoadBalancerArn=$ IpAddressType|ipv4",
-        )?;
+        change.sync(&["Subnets"], elb!("SetSubnets"), &balancer)?;
+        change.sync(&["SecurityGroups"], elb!("SetSecurityGroups"), &balancer)?;
+        change.sync(&["IpAddressType"], elb!("SetIpAddressType"), &balancer)?;
     }
     let calls = [
         elb!("DescribeLoadBalancerAttributes"),
         elb!("ModifyLoadBalancerAttributes"),
     ];
-    sync_attributes(change, "LoadBalancerAttributes", calls, "LoadBalancerArn=$")
+    sync_attributes(change, "LoadBalancerAttributes", calls, balancer)
 }
 
 fn put_target_group(change: &mut Change<'_>) -> Progress {
     change.name("Name", MAX_NAME);
-    change.require_absent(
-        elb!("DescribeTargetGroups"),
-        "Names[]=Name",
-        "TargetGroups.0",
-    )?;
-    change.create(
-        elb!("CreateTargetGroup"),
-        "* -Tags -TargetGroupAttributes -Targets",
-        "TargetGroups.0.TargetGroupArn",
-    )?;
+    let names = json!({"Names": [change["Name"]]});
+    change.require_absent(elb!("DescribeTargetGroups"), names, "TargetGroups.0")?;
+    let request = change
+        .new
+        .except(&["Tags", "TargetGroupAttributes", "Targets"]);
+    let id = "TargetGroups.0.TargetGroupArn";
+    change.create(elb!("CreateTargetGroup"), request, id)?;
     change.set("TargetGroupName", change.text("Name"));
     change.set("TargetGroupFullName", full_name(&change.id));
 
+    let group = json!({"TargetGroupArn": change.id});
     if change.updated(HEALTH_CHECK) {
-        let protocol = if change.text("Protocol").starts_with("HTTP") {
-            change.text("Protocol")
-        } else {
-            "TCP".to_owned()
-        };
-        let is_tcp = change.text("HealthCheckProtocol") == "TCP"
-            || (!change.has("HealthCheckProtocol") && protocol == "TCP");
-        let http = match (is_tcp, change.text("ProtocolVersion") == "GRPC") {
-            (true, _) => "HealthCheckPath Matcher",
-            (false, true) => r#"HealthCheckPath|/AWS.ALB/healthcheck Matcher|{"GrpcCode":"12"}"#,
-            (false, false) => r#"HealthCheckPath|/ Matcher|{"HttpCode":"200"}"#,
-        };
-        let fields = format!(
-            "TargetGroupArn=$ HealthCheckEnabled|true HealthCheckIntervalSeconds|30 HealthCheckPort|traffic-port \
-             HealthCheckProtocol|{protocol} HealthCheckTimeoutSeconds|5 HealthyThresholdCount|5 UnhealthyThresholdCount|2 {http}"
-        );
-        change.send(elb!("ModifyTargetGroup"), &fields)?;
+        change.send(
+            elb!("ModifyTargetGroup"),
+            health_check(change).merged(&group),
+        )?;
     }
 
-    sync_list(
-        change,
-        "Targets",
-        [elb!("DeregisterTargets"), elb!("RegisterTargets")],
-        "TargetGroupArn=$",
-    )?;
+    let calls = [elb!("DeregisterTargets"), elb!("RegisterTargets")];
+    let targets = change.difference("Targets");
+    sync_list(change, "Targets", targets, calls, &group)?;
     let calls = [
         elb!("DescribeTargetGroupAttributes"),
         elb!("ModifyTargetGroupAttributes"),
     ];
-    sync_attributes(change, "TargetGroupAttributes", calls, "TargetGroupArn=$")
+    sync_attributes(change, "TargetGroupAttributes", calls, group)
+}
+
+/// Adds the defaults that depend on the group's protocol.
+fn health_check(change: &Change<'_>) -> Value {
+    let protocol = change.text("Protocol");
+    let (protocol, timeout) = if protocol.starts_with("HTTP") {
+        (protocol.as_str(), 5)
+    } else {
+        ("TCP", 10)
+    };
+    let check = change
+        .values(HEALTH_CHECK)
+        .with_default("HealthCheckProtocol", protocol)
+        .with_default("HealthCheckTimeoutSeconds", timeout);
+
+    let (path, matcher) = match change.text("ProtocolVersion").as_str() {
+        _ if check["HealthCheckProtocol"] == "TCP" => return check,
+        "GRPC" => ("/AWS.ALB/healthcheck", json!({"GrpcCode": "12"})),
+        _ => ("/", json!({"HttpCode": "200"})),
+    };
+    check
+        .with_default("HealthCheckPath", path)
+        .with_default("Matcher", matcher)
+}
+
+/// A blue/green deployment points the actions at its other target group, so an update sends them only if they change.
+fn changed_actions(change: &Change<'_>, property: &str) -> Option<Value> {
+    change
+        .changed(&[property])
+        .then(|| change[property].clone())
 }
 
 fn put_listener(change: &mut Change<'_>) -> Progress {
+    let request = change.new.except(&["Tags", "ListenerAttributes"]);
     change.create(
         elb!("CreateListener"),
-        "* -Tags -ListenerAttributes",
+        request.clone(),
         "Listeners.0.ListenerArn",
     )?;
 
-    if change.updated("Port Protocol DefaultActions Certificates SslPolicy MutualAuthentication") {
-        let mut fields = "* -Tags -ListenerAttributes -LoadBalancerArn ListenerArn=$".to_owned();
-        if change.changed("SslPolicy") && change.has("Certificates") {
-            fields += " SslPolicy|ELBSecurityPolicy-2016-08";
+    let listener = json!({"ListenerArn": change.id});
+    if change.updated(&["Port", "Protocol", "DefaultActions"])
+        || change.updated(&["Certificates", "SslPolicy", "MutualAuthentication"])
+    {
+        let mut request = request.except(&["LoadBalancerArn"]).merged(&listener);
+        request["DefaultActions"] = changed_actions(change, "DefaultActions").into();
+        if change.changed(&["SslPolicy"]) && change.has("Certificates") {
+            request = request.with_default("SslPolicy", "ELBSecurityPolicy-2016-08");
         }
-        if change.changed("MutualAuthentication") && change.has("Certificates") {
-            fields += r#" MutualAuthentication|{"Mode":"off"}"#;
+        if change.changed(&["MutualAuthentication"]) && change.has("Certificates") {
+            request = request.merged(&change.values(&["MutualAuthentication"]));
         }
-        change.send(elb!("ModifyListener"), &fields)?;
+        change.send(elb!("ModifyListener"), request)?;
     }
-    if change.changed("Port") {
+    if change.changed(&["Port"]) {
         change.wait = change.text("Port").parse().ok().map(Wait::Port);
     }
 
@@ -253,25 +314,27 @@ fn put_listener(change: &mut Change<'_>) -> Progress {
         elb!("DescribeListenerAttributes"),
         elb!("ModifyListenerAttributes"),
     ];
-    sync_attributes(change, "ListenerAttributes", calls, "ListenerArn=$")
+    sync_attributes(change, "ListenerAttributes", calls, listener)
 }
 
 fn put_rule(change: &mut Change<'_>) -> Progress {
-    change.create(elb!("CreateRule"), "* -Tags", "Rules.0.RuleArn")?;
+    let request = change.new.except(&["Tags"]);
+    change.create(elb!("CreateRule"), request, "Rules.0.RuleArn")?;
 
-    if change.updated("Conditions Actions Transforms") {
-        let reset = change.changed("Transforms") && !change.has("Transforms.0");
-        change.call_with(
-            elb!("ModifyRule"),
-            "RuleArn=$ Conditions Actions Transforms",
-            json!({"ResetTransforms": reset}),
-        )?;
+    if change.updated(&["Conditions", "Actions", "Transforms"]) {
+        let request = json!({
+            "RuleArn": change.id,
+            "Conditions": change["Conditions"],
+            "Actions": changed_actions(change, "Actions"),
+            "Transforms": change["Transforms"],
+            "ResetTransforms": change.changed(&["Transforms"]) && !change.has("Transforms"),
+        });
+        change.send(elb!("ModifyRule"), request)?;
     }
-    if change.updated("Priority") {
-        change.send(
-            elb!("SetRulePriorities"),
-            "RulePriorities[].RuleArn=$ RulePriorities[].Priority=Priority",
-        )?;
+    if change.updated(&["Priority"]) {
+        let request =
+            json!({"RulePriorities": [{"RuleArn": change.id, "Priority": change["Priority"]}]});
+        change.send(elb!("SetRulePriorities"), request)?;
     }
     Ok(())
 }

@@ -1,168 +1,170 @@
 //! Auto Scaling groups and their launch settings, which are only stored.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::{BASE, ResourceType};
-use crate::change::{Change, Progress, without};
+use super::tags::{EC2, Tags};
+use super::{BASE, ResourceType, properties};
+use crate::change::{Change, Fields, Progress, without};
 use crate::value::{at, items, text};
 
 pub(super) const TYPES: &[ResourceType] = &[
     ResourceType {
         name: "AWS::AutoScaling::AutoScalingGroup",
-        fixed: "AutoScalingGroupName",
-        mutable: "MinSize MaxSize DesiredCapacity Cooldown LaunchConfigurationName LaunchTemplate MixedInstancesPolicy VPCZoneIdentifier \
-            AvailabilityZones HealthCheckType HealthCheckGracePeriod NewInstancesProtectedFromScaleIn CapacityRebalance \
-            MaxInstanceLifetime TerminationPolicies Tags",
-        attributes: "AutoScalingGroupARN",
+        properties: properties! {
+            Replacing: AutoScalingGroupName;
+            Updatable: MinSize, MaxSize, DesiredCapacity, Cooldown = 300, LaunchConfigurationName, LaunchTemplate, MixedInstancesPolicy,
+                VPCZoneIdentifier, AvailabilityZones, HealthCheckType = "EC2", HealthCheckGracePeriod = 0,
+                NewInstancesProtectedFromScaleIn = false, CapacityRebalance = false, MaxInstanceLifetime = 0,
+                TerminationPolicies = ["Default"], Tags;
+        },
+        attributes: &["AutoScalingGroupARN"],
         put: put_group,
         delete: |change| {
-            change.send(
-                "autoscaling:DeleteAutoScalingGroup",
-                "AutoScalingGroupName=$ ForceDelete='true",
-            )
+            let request = json!({"AutoScalingGroupName": change.id, "ForceDelete": true});
+            change.send("autoscaling:DeleteAutoScalingGroup", request)
         },
         ..BASE
     },
     ResourceType {
         name: "AWS::AutoScaling::LaunchConfiguration",
-        fixed: "LaunchConfigurationName ImageId InstanceType IamInstanceProfile KeyName SecurityGroups UserData AssociatePublicIpAddress \
-            BlockDeviceMappings EbsOptimized InstanceMonitoring MetadataOptions SpotPrice",
+        properties: properties! {
+            Replacing: LaunchConfigurationName, ImageId, InstanceType, IamInstanceProfile, KeyName, SecurityGroups, UserData,
+                AssociatePublicIpAddress, BlockDeviceMappings, EbsOptimized = false, InstanceMonitoring = true, MetadataOptions, SpotPrice;
+        },
         put: |change| {
             change.name("LaunchConfigurationName", 255);
-            change.send(
-                "autoscaling:CreateLaunchConfiguration",
-                "* -InstanceMonitoring InstanceMonitoring.Enabled=InstanceMonitoring",
-            )
+            let mut request = change.new.clone();
+            request["InstanceMonitoring"] = json!({"Enabled": change.new["InstanceMonitoring"]});
+            change.send("autoscaling:CreateLaunchConfiguration", request)
         },
         delete: |change| {
-            change.send(
-                "autoscaling:DeleteLaunchConfiguration",
-                "LaunchConfigurationName=$",
-            )
+            let request = json!({"LaunchConfigurationName": change.id});
+            change.send("autoscaling:DeleteLaunchConfiguration", request)
         },
         ..BASE
     },
     ResourceType {
         name: "AWS::AutoScaling::LifecycleHook",
-        fixed: "AutoScalingGroupName LifecycleHookName",
-        mutable: "LifecycleTransition DefaultResult HeartbeatTimeout NotificationMetadata NotificationTargetARN RoleARN",
+        properties: properties! {
+            Replacing: AutoScalingGroupName, LifecycleHookName;
+            Updatable: LifecycleTransition, DefaultResult = "ABANDON", HeartbeatTimeout = 3600, NotificationMetadata, NotificationTargetARN,
+                RoleARN;
+        },
         put: |change| {
             change.name("LifecycleHookName", 255);
             change.set("Name", change.text("LifecycleHookName"));
-            change.id = super::vpc::join(change, "AutoScalingGroupName LifecycleHookName");
-            change.send("autoscaling:PutLifecycleHook", "*")
+            change.join_id(&["AutoScalingGroupName", "LifecycleHookName"]);
+            change.send("autoscaling:PutLifecycleHook", change.new.clone())
         },
         delete: |change| {
-            change.send(
-                "autoscaling:DeleteLifecycleHook",
-                "AutoScalingGroupName LifecycleHookName=$Name",
-            )
+            let request = json!({"AutoScalingGroupName": change["AutoScalingGroupName"], "LifecycleHookName": change.attribute("Name")});
+            change.send("autoscaling:DeleteLifecycleHook", request)
         },
         ..BASE
     },
     ResourceType {
         name: "AWS::AutoScaling::ScalingPolicy",
-        fixed: "AutoScalingGroupName",
-        mutable: "PolicyType AdjustmentType ScalingAdjustment Cooldown EstimatedInstanceWarmup MetricAggregationType StepAdjustments \
-            TargetTrackingConfiguration",
-        attributes: "Arn=$ PolicyName",
+        properties: properties! {
+            Replacing: AutoScalingGroupName;
+            Updatable: PolicyType = "SimpleScaling", AdjustmentType, ScalingAdjustment, Cooldown, EstimatedInstanceWarmup,
+                MetricAggregationType, StepAdjustments, TargetTrackingConfiguration;
+        },
+        attributes: &["PolicyName"],
+        id_attribute: Some("Arn"),
         put: |change| {
             change.name("PolicyName", 255);
             change.set("PolicyName", change.text("PolicyName"));
-            let policy = change.call("autoscaling:PutScalingPolicy", "*")?;
+            let policy = change.call("autoscaling:PutScalingPolicy", change.new.clone())?;
             change.take_id(&policy, "PolicyARN")
         },
         delete: |change| {
-            change.send(
-                "autoscaling:DeletePolicy",
-                "AutoScalingGroupName PolicyName=$PolicyName",
-            )
+            let request = json!({"AutoScalingGroupName": change["AutoScalingGroupName"], "PolicyName": change.attribute("PolicyName")});
+            change.send("autoscaling:DeletePolicy", request)
         },
         ..BASE
     },
     ResourceType {
         name: "AWS::EC2::LaunchTemplate",
-        fixed: "LaunchTemplateName TagSpecifications",
-        mutable: "LaunchTemplateData VersionDescription",
-        attributes: "LaunchTemplateId=$ LatestVersionNumber DefaultVersionNumber",
+        properties: properties! {
+            Replacing: LaunchTemplateName;
+            Updatable: LaunchTemplateData, VersionDescription, TagSpecifications;
+        },
+        attributes: &["LatestVersionNumber", "DefaultVersionNumber"],
+        id_attribute: Some("LaunchTemplateId"),
         put: put_template,
-        delete: |change| change.send("ec2:DeleteLaunchTemplate", "LaunchTemplateId=$"),
+        delete: |change| {
+            change.send(
+                "ec2:DeleteLaunchTemplate",
+                json!({"LaunchTemplateId": change.id}),
+            )
+        },
         ..BASE
     },
 ];
 
 fn put_group(change: &mut Change<'_>) -> Progress {
+    const DESCRIBE: &str = "autoscaling:DescribeAutoScalingGroups";
     change.name("AutoScalingGroupName", 255);
-    let subnets = Vec::from_iter(
-        items(&change.new["VPCZoneIdentifier"])
-            .iter()
-            .filter_map(text),
-    )
-    .join(",");
-    let defaults = "DefaultCooldown=Cooldown|300 HealthCheckType|EC2 HealthCheckGracePeriod|0 NewInstancesProtectedFromScaleIn|false \
-        AvailabilityZones| CapacityRebalance|false MaxInstanceLifetime|0 TerminationPolicies[]='Default TerminationPolicies";
-    let action = if change.is_new() {
-        "autoscaling:CreateAutoScalingGroup"
+    let names = json!({"AutoScalingGroupNames": [change.id]});
+
+    let subnets = Vec::from_iter(items(&change["VPCZoneIdentifier"]).iter().filter_map(text));
+    let mut request = change
+        .defaults
+        .clone()
+        .merged(&change.new.except(&["Tags"]))
+        .renamed("Cooldown", "DefaultCooldown")
+        .with_default("AvailabilityZones", "")
+        .with("VPCZoneIdentifier", subnets.join(","));
+
+    if change.is_new() {
+        change.send("autoscaling:CreateAutoScalingGroup", request)?;
+        let response = change.call(DESCRIBE, names)?;
+        let arn = at(&response, "AutoScalingGroups.0.AutoScalingGroupARN");
+        change.set("AutoScalingGroupARN", arn);
     } else {
-        "autoscaling:UpdateAutoScalingGroup"
-    };
-    change.call_with(
-        action,
-        &format!("* -Tags -Cooldown {defaults}"),
-        json!({"VPCZoneIdentifier": subnets}),
-    )?;
+        let response = change.call(DESCRIBE, names)?;
+        let live = at(&response, "AutoScalingGroups.0.DesiredCapacity");
+        request["DesiredCapacity"] = change.overwrite("DesiredCapacity", live);
+        change.send("autoscaling:UpdateAutoScalingGroup", request)?;
+    }
 
-    let groups = change.call(
-        "autoscaling:DescribeAutoScalingGroups",
-        "AutoScalingGroupNames[]=$",
-    )?;
-    change.keep(
-        &groups,
-        "AutoScalingGroupARN=AutoScalingGroups.0.AutoScalingGroupARN",
-    );
-
-    let tags = |group: &Value| {
-        Vec::from_iter(
-            items(&group["Tags"])
-                .iter()
-                .map(|tag| change.request("* ResourceId=$", tag)),
-        )
-    };
-    let (old, new) = (tags(&change.old), tags(&change.new));
+    let [old, new] = [&change.old, &change.new].map(|group| {
+        let tags = items(&group["Tags"]).iter().cloned();
+        Vec::from_iter(tags.map(|tag| tag.with("ResourceId", &change.id)))
+    });
     for (action, tags) in [
         ("autoscaling:DeleteTags", without(&old, &new)),
         ("autoscaling:CreateOrUpdateTags", without(&new, &old)),
     ] {
         if !tags.is_empty() {
-            change.call_with(action, "", json!({"Tags": tags}))?;
+            change.send(action, json!({"Tags": tags}))?;
         }
     }
     Ok(())
 }
 
 fn put_template(change: &mut Change<'_>) -> Progress {
+    const VERSION: &[&str] = &["LaunchTemplateData", "VersionDescription"];
     change.name("LaunchTemplateName", 128);
-    let version = if change.is_new() {
-        let specifications = items(&change.new["TagSpecifications"]).iter();
-        let specifications = Vec::from_iter(
-            specifications.map(|entry| change.request("ResourceType Tag=Tags", entry)),
-        );
-        let template = change.call_with(
-            "ec2:CreateLaunchTemplate",
-            "* -TagSpecifications",
-            json!({"TagSpecification": specifications}),
-        )?;
-        change.take_id(&template, "launchTemplate.launchTemplateId")?;
-        Value::from(1)
-    } else {
-        let created = change.call(
-            "ec2:CreateLaunchTemplateVersion",
-            "LaunchTemplateId=$ LaunchTemplateData VersionDescription",
-        )?;
-        at(&created, "launchTemplateVersion.versionNumber").clone()
-    };
 
-    change.set("LatestVersionNumber", version.to_string());
-    change.set("DefaultVersionNumber", "1");
-    Ok(())
+    if change.is_new() {
+        let request = change.new.except(&["TagSpecifications"]);
+        let id = "launchTemplate.launchTemplateId";
+        change.create("ec2:CreateLaunchTemplate", request, id)?;
+        change.set("LatestVersionNumber", "1");
+        change.set("DefaultVersionNumber", "1");
+    }
+    if change.updated(VERSION) {
+        let request = change.values(VERSION).with("LaunchTemplateId", &change.id);
+        let created = change.call("ec2:CreateLaunchTemplateVersion", request)?;
+        let number = at(&created, "launchTemplateVersion.versionNumber");
+        change.set("LatestVersionNumber", text(number));
+    }
+
+    // The only resource type that a specification can name is the template itself.
+    let tags = Tags {
+        property: "TagSpecifications.0.Tags",
+        ..EC2
+    };
+    tags.sync(change)
 }

@@ -4,57 +4,57 @@ use serde_json::{Value, json};
 
 use super::scaling::with_timestamps;
 use super::tags::style;
-use super::{BASE, ResourceType};
-use crate::change::{Change, Progress, unless_missing, without};
+use super::{BASE, ResourceType, properties};
+use crate::change::{Change, Fields, Progress, json_text, without};
+use crate::resource::Instance;
 use crate::value::{at, items};
 
-const SUBSCRIPTION_ATTRIBUTES: [&str; 3] =
-    ["FilterPolicy", "FilterPolicyScope", "RawMessageDelivery"];
+const TOPIC_POLICY: &str = "AWS::SNS::TopicPolicy";
 
 pub(super) const TYPES: &[ResourceType] = &[
     ResourceType {
         name: "AWS::SNS::Topic",
-        fixed: "TopicName",
-        mutable: "DisplayName KmsMasterKeyId Subscription",
-        attributes: "TopicArn=$ TopicName",
+        properties: properties! {
+            Replacing: TopicName;
+            Updatable: DisplayName, KmsMasterKeyId, Subscription;
+        },
+        attributes: &["TopicName"],
+        id_attribute: Some("TopicArn"),
         tags: Some(style(
             "sns:TagResource",
             "sns:UntagResource",
-            "ResourceArn=$",
+            |change| json!({"ResourceArn": change.id}),
         )),
         put: put_topic,
-        delete: |change| change.send("sns:DeleteTopic", "TopicArn=$"),
-    },
-    ResourceType {
-        name: "AWS::SNS::Subscription",
-        fixed: "TopicArn Protocol Endpoint",
-        mutable: "FilterPolicy FilterPolicyScope RawMessageDelivery",
-        attributes: "Arn=$",
-        put: |change| {
-            change.create(
-                "sns:Subscribe",
-                "TopicArn Protocol Endpoint ReturnSubscriptionArn='true",
-                "SubscriptionArn",
-            )?;
-            for (name, default) in
-                SUBSCRIPTION_ATTRIBUTES
-                    .into_iter()
-                    .zip(["", "MessageAttributes", "false"])
-            {
-                let fields = format!(
-                    "SubscriptionArn=$ AttributeName='{name} AttributeValue=~{name}|{default}"
-                );
-                change.sync(name, "sns:SetSubscriptionAttributes", &fields)?;
-            }
-            Ok(())
-        },
-        delete: |change| change.send("sns:Unsubscribe", "SubscriptionArn=$"),
+        delete: |change| change.send("sns:DeleteTopic", json!({"TopicArn": change.id})),
         ..BASE
     },
     ResourceType {
-        name: "AWS::SNS::TopicPolicy",
-        mutable: "Topics PolicyDocument",
-        attributes: "Id=$",
+        name: "AWS::SNS::Subscription",
+        properties: properties! {
+            Replacing: TopicArn, Protocol, Endpoint;
+            Updatable: FilterPolicy = "", FilterPolicyScope = "MessageAttributes", RawMessageDelivery = false;
+        },
+        id_attribute: Some("Arn"),
+        put: |change| {
+            let request = change.values(&["TopicArn", "Protocol", "Endpoint"]);
+            let request = request.with("ReturnSubscriptionArn", true);
+            change.create("sns:Subscribe", request, "SubscriptionArn")?;
+            let names = ["FilterPolicy", "FilterPolicyScope", "RawMessageDelivery"];
+            sync_attributes(
+                change,
+                &names,
+                "sns:SetSubscriptionAttributes",
+                "SubscriptionArn",
+            )
+        },
+        delete: |change| change.send("sns:Unsubscribe", json!({"SubscriptionArn": change.id})),
+        ..BASE
+    },
+    ResourceType {
+        name: TOPIC_POLICY,
+        properties: properties! { Updatable: Topics, PolicyDocument; },
+        id_attribute: Some("Id"),
         put: |change| {
             change.name("Id", 128);
             sync_topic_policy(change)
@@ -67,133 +67,150 @@ pub(super) const TYPES: &[ResourceType] = &[
     },
     ResourceType {
         name: "AWS::Events::Rule",
-        fixed: "Name EventBusName",
-        mutable: "Description EventPattern ScheduleExpression State RoleArn Targets",
-        attributes: "Arn",
+        // The API accepts only the default bus, so no other value can replace a rule.
+        properties: properties! {
+            Replacing: Name;
+            Updatable: EventBusName = "default", Description, EventPattern, ScheduleExpression, State = "ENABLED", RoleArn, Targets;
+        },
+        attributes: &["Arn"],
         tags: Some(style(
             "events:TagResource",
             "events:UntagResource",
-            "ResourceARN=$Arn",
+            |change| json!({"ResourceARN": change.attribute("Arn")}),
         )),
         put: put_rule,
         delete: |change| {
             change.new = json!({});
             remove_targets(change)?;
-            change.send("events:DeleteRule", "Name=$")
+            change.send("events:DeleteRule", json!({"Name": change.id}))
         },
+        ..BASE
     },
     ResourceType {
         name: "AWS::Scheduler::Schedule",
-        fixed: "Name GroupName",
-        mutable: "Description ScheduleExpression ScheduleExpressionTimezone StartDate EndDate FlexibleTimeWindow State Target",
-        attributes: "Arn",
+        properties: properties! {
+            Replacing: Name;
+            Unchangeable: GroupName = "default";
+            Updatable: Description, ScheduleExpression, ScheduleExpressionTimezone = "UTC", StartDate, EndDate, FlexibleTimeWindow,
+                State = "ENABLED", Target;
+        },
+        attributes: &["Arn"],
         put: |change| {
             change.name("Name", 64);
-            let action = if change.is_new() {
-                "scheduler:CreateSchedule"
-            } else {
-                "scheduler:UpdateSchedule"
-            };
-            let response = change.call_with(
-                action,
-                "",
-                with_timestamps(change.new.clone(), ["StartDate", "EndDate"])?,
-            )?;
-            change.keep(&response, "Arn=ScheduleArn");
+            let request = with_timestamps(change.new.clone(), ["StartDate", "EndDate"])?;
+            let calls = ["scheduler:CreateSchedule", "scheduler:UpdateSchedule"];
+            let response = change.create_or_update(calls, request)?;
+            change.set("Arn", at(&response, "ScheduleArn"));
             Ok(())
         },
-        delete: |change| change.send("scheduler:DeleteSchedule", "Name=$ GroupName"),
+        delete: |change| {
+            let request = change.new.only(&["GroupName"]).with("Name", &change.id);
+            change.send("scheduler:DeleteSchedule", request)
+        },
         ..BASE
     },
 ];
 
+/// SNS sets one attribute in each call. `id_field` names the resource.
+fn sync_attributes(
+    change: &mut Change<'_>,
+    names: &[&str],
+    action: &'static str,
+    id_field: &str,
+) -> Progress {
+    for &name in names {
+        if change.changed(&[name]) {
+            let request = json!({id_field: change.id, "AttributeName": name, "AttributeValue": json_text(&change[name])});
+            change.send(action, request)?;
+        }
+    }
+    Ok(())
+}
+
 fn put_topic(change: &mut Change<'_>) -> Progress {
     change.name("TopicName", 255);
-    change.id = change.arn("sns", &change.text("TopicName"));
-    change.set("TopicName", change.text("TopicName"));
-    change.require_absent("sns:GetTopicAttributes", "TopicArn=$", "Attributes")?;
-    change.create("sns:CreateTopic", "Name=TopicName", "TopicArn")?;
+    let name = change.text("TopicName");
+    change.id = change.arn("sns", &name);
+    change.set("TopicName", &name);
 
-    for name in ["DisplayName", "KmsMasterKeyId"] {
-        change.sync(
-            name,
-            "sns:SetTopicAttributes",
-            &format!("TopicArn=$ AttributeName='{name} AttributeValue={name}"),
-        )?;
-    }
+    let topic = json!({"TopicArn": change.id});
+    change.require_absent("sns:GetTopicAttributes", topic.clone(), "Attributes")?;
+    change.create("sns:CreateTopic", json!({"Name": name}), "TopicArn")?;
+    let names = ["DisplayName", "KmsMasterKeyId"];
+    sync_attributes(change, &names, "sns:SetTopicAttributes", "TopicArn")?;
 
     // Subscribing again returns the existing subscription, whose endpoint a list would hide.
     let (removed, added) = change.difference("Subscription");
     for subscription in removed {
-        let existing = change.call_with(
-            "sns:Subscribe",
-            "TopicArn=$ ReturnSubscriptionArn='true",
-            subscription,
-        )?;
-        change.call_with("sns:Unsubscribe", "", existing)?;
+        let request = subscription.with("ReturnSubscriptionArn", true);
+        let existing = change.call("sns:Subscribe", request.merged(&topic))?;
+        change.send("sns:Unsubscribe", existing)?;
     }
     for subscription in added {
-        change.call_with("sns:Subscribe", "TopicArn=$", subscription)?;
+        change.send("sns:Subscribe", subscription.merged(&topic))?;
     }
     Ok(())
 }
 
 fn sync_topic_policy(change: &mut Change<'_>) -> Progress {
     const ACTION: &str = "sns:SetTopicAttributes";
+    let request = |topic: &Value, policy: &Value| json!({"TopicArn": topic, "AttributeName": "Policy", "AttributeValue": json_text(&policy["PolicyDocument"])});
+
+    // A topic keeps the policy that another logical ID declares for it.
     for topic in change.difference("Topics").0 {
-        unless_missing(change.call_with(
-            ACTION,
-            "AttributeName='Policy",
-            json!({"TopicArn": topic}),
-        ))?;
+        let remaining = change
+            .others()
+            .find(|other| {
+                other.type_name == TOPIC_POLICY && items(&other.sent()["Topics"]).contains(&topic)
+            })
+            .map_or(&Value::Null, Instance::sent);
+        change.remove(ACTION, request(&topic, remaining))?;
     }
-    for topic in items(&change.new["Topics"].clone()) {
-        change.call_with(
-            ACTION,
-            "AttributeName='Policy AttributeValue=~PolicyDocument",
-            json!({"TopicArn": topic}),
-        )?;
+    for topic in items(&change["Topics"].clone()) {
+        change.send(ACTION, request(topic, &change.new))?;
     }
     Ok(())
 }
 
 fn put_rule(change: &mut Change<'_>) -> Progress {
     change.name("Name", 64);
-    change.require_absent("events:DescribeRule", "Name", "Arn")?;
+    change.require_absent("events:DescribeRule", json!({"Name": change.id}), "Arn")?;
     remove_targets(change)?;
-    let rule = change.call(
-        "events:PutRule",
-        "* -Tags -Targets EventPattern=~EventPattern",
-    )?;
-    change.keep(&rule, "Arn=RuleArn");
+
+    let mut request = change.new.except(&["Tags", "Targets"]);
+    request["EventPattern"] = json_text(&change["EventPattern"]);
+    let rule = change.call("events:PutRule", request)?;
+    change.set("Arn", at(&rule, "RuleArn"));
 
     let (_, mut targets) = change.difference("Targets");
-    for parameters in targets
-        .iter_mut()
-        .filter_map(|target| target.get_mut("EcsParameters"))
-    {
-        *parameters = change.request(
-            "* -PlacementStrategies PlacementStrategy=PlacementStrategies -TagList Tags=TagList",
-            parameters,
-        );
+    for target in &mut targets {
+        if let Some(parameters) = target.get_mut("EcsParameters") {
+            *parameters = parameters
+                .take()
+                .renamed("PlacementStrategies", "PlacementStrategy")
+                .renamed("TagList", "Tags");
+        }
     }
     if !targets.is_empty() {
-        change.call_with("events:PutTargets", "Rule=$", json!({"Targets": targets}))?;
+        change.send(
+            "events:PutTargets",
+            json!({"Rule": change.id, "Targets": targets}),
+        )?;
     }
     Ok(())
 }
 
 fn remove_targets(change: &mut Change<'_>) -> Progress {
-    let ids = |rule: &Value| {
-        Vec::from_iter(
-            items(&rule["Targets"])
-                .iter()
-                .map(|target| at(target, "Id").clone()),
-        )
-    };
-    let removed = without(&ids(&change.old), &ids(&change.new));
+    let [old, new] = [&change.old, &change.new].map(|rule| {
+        let targets = items(&rule["Targets"]).iter();
+        Vec::from_iter(targets.map(|target| at(target, "Id").clone()))
+    });
+    let removed = without(&old, &new);
     if !removed.is_empty() {
-        change.call_with("events:RemoveTargets", "Rule=$", json!({"Ids": removed}))?;
+        change.send(
+            "events:RemoveTargets",
+            json!({"Rule": change.id, "Ids": removed}),
+        )?;
     }
     Ok(())
 }

@@ -1,93 +1,107 @@
 //! Log groups, their filters, alarms and dashboards.
 
-use super::tags::{Form, Tags, style};
-use super::vpc::join;
-use super::{BASE, ResourceType};
-use crate::change::{Change, Progress};
+use serde_json::json;
 
-const CLOUDWATCH_TAGS: Tags = style(
+use super::tags::{self, Form, Tags, style};
+use super::{BASE, ResourceType, properties};
+use crate::change::{Change, Fields, Progress, json_text};
+
+const LOG_GROUP_TAGS: Tags = style(
+    "logs:TagResource",
+    "logs:UntagResource",
+    |change| json!({"resourceArn": change.attribute("LogGroupArn")}),
+);
+const ALARM_TAGS: Tags = style(
     "cloudwatch:TagResource",
     "cloudwatch:UntagResource",
-    "ResourceARN=$Arn",
+    |change| json!({"ResourceARN": change.attribute("Arn")}),
 );
 
 pub(super) const TYPES: &[ResourceType] = &[
     ResourceType {
         name: "AWS::Logs::LogGroup",
-        fixed: "LogGroupName LogGroupClass",
-        mutable: "RetentionInDays KmsKeyId DeletionProtectionEnabled",
-        attributes: "Arn LogGroupArn",
+        properties: properties! {
+            Replacing: LogGroupName;
+            Unchangeable: LogGroupClass = "STANDARD";
+            Updatable: RetentionInDays, KmsKeyId, DeletionProtectionEnabled = false;
+        },
+        attributes: &["Arn", "LogGroupArn"],
         tags: Some(Tags {
             form: Form::Map,
-            ..style(
-                "logs:TagResource",
-                "logs:UntagResource",
-                "resourceArn=$LogGroupArn",
-            )
+            ..LOG_GROUP_TAGS
         }),
         put: put_log_group,
-        delete: |change| change.send("logs:DeleteLogGroup", "logGroupName=$"),
+        delete: |change| change.send("logs:DeleteLogGroup", json!({"logGroupName": change.id})),
+        ..BASE
     },
     ResourceType {
         name: "AWS::Logs::MetricFilter",
-        fixed: "LogGroupName FilterName",
-        mutable: "FilterPattern MetricTransformations",
+        properties: properties! {
+            Replacing: LogGroupName, FilterName;
+            Updatable: FilterPattern, MetricTransformations;
+        },
         put: put_metric_filter,
-        delete: |change| change.send("logs:DeleteMetricFilter", "LogGroupName filterName=$Name"),
+        delete: |change| delete_filter(change, "logs:DeleteMetricFilter"),
         ..BASE
     },
     ResourceType {
         name: "AWS::Logs::SubscriptionFilter",
-        fixed: "LogGroupName FilterName",
-        mutable: "FilterPattern DestinationArn RoleArn Distribution",
+        properties: properties! {
+            Replacing: LogGroupName, FilterName;
+            Updatable: FilterPattern, DestinationArn, RoleArn, Distribution = "ByLogStream";
+        },
         put: |change| {
             name_filter(change);
-            change.send("logs:PutSubscriptionFilter", "*")
+            change.send("logs:PutSubscriptionFilter", change.new.clone())
+        },
+        delete: |change| delete_filter(change, "logs:DeleteSubscriptionFilter"),
+        ..BASE
+    },
+    ResourceType {
+        name: "AWS::CloudWatch::Alarm",
+        properties: properties! {
+            Replacing: AlarmName;
+            Updatable: AlarmDescription, ActionsEnabled = true, AlarmActions, OKActions, InsufficientDataActions, Namespace, MetricName,
+                Dimensions, Metrics, Statistic, ExtendedStatistic, Period, Unit, EvaluationPeriods, DatapointsToAlarm, Threshold,
+                ComparisonOperator, TreatMissingData = "missing", EvaluateLowSampleCountPercentile = "evaluate";
+        },
+        attributes: &["Arn"],
+        tags: Some(ALARM_TAGS),
+        put: |change| {
+            change.name("AlarmName", 255);
+            let names = json!({"AlarmNames": [change.id]});
+            change.require_absent("cloudwatch:DescribeAlarms", names, "MetricAlarms.0")?;
+            let resource = format!("alarm:{}", change.id);
+            change.set("Arn", change.arn("cloudwatch", &resource));
+            change.send("cloudwatch:PutMetricAlarm", change.new.except(&["Tags"]))
         },
         delete: |change| {
             change.send(
-                "logs:DeleteSubscriptionFilter",
-                "LogGroupName filterName=$Name",
+                "cloudwatch:DeleteAlarms",
+                json!({"AlarmNames": [change.id]}),
             )
         },
         ..BASE
     },
     ResourceType {
-        name: "AWS::CloudWatch::Alarm",
-        fixed: "AlarmName",
-        mutable: "AlarmDescription ActionsEnabled AlarmActions OKActions InsufficientDataActions Namespace MetricName Dimensions Metrics \
-            Statistic ExtendedStatistic Period Unit EvaluationPeriods DatapointsToAlarm Threshold ComparisonOperator TreatMissingData \
-            EvaluateLowSampleCountPercentile",
-        attributes: "Arn",
-        tags: Some(CLOUDWATCH_TAGS),
-        put: |change| {
-            change.name("AlarmName", 255);
-            change.require_absent(
-                "cloudwatch:DescribeAlarms",
-                "AlarmNames[]=$",
-                "MetricAlarms.0",
-            )?;
-            change.set(
-                "Arn",
-                change.arn("cloudwatch", &format!("alarm:{}", change.id)),
-            );
-            change.send("cloudwatch:PutMetricAlarm", "* -Tags")
-        },
-        delete: |change| change.send("cloudwatch:DeleteAlarms", "AlarmNames[]=$"),
-    },
-    ResourceType {
         name: "AWS::CloudWatch::Dashboard",
-        fixed: "DashboardName",
-        mutable: "DashboardBody",
+        properties: properties! {
+            Replacing: DashboardName;
+            Updatable: DashboardBody;
+        },
         put: |change| {
             change.name("DashboardName", 255);
-            change.require_absent("cloudwatch:GetDashboard", "DashboardName", "DashboardBody")?;
+            let name = json!({"DashboardName": change.id});
+            change.require_absent("cloudwatch:GetDashboard", name.clone(), "DashboardBody")?;
+            let body = json_text(&change["DashboardBody"]);
+            change.send("cloudwatch:PutDashboard", name.with("DashboardBody", body))
+        },
+        delete: |change| {
             change.send(
-                "cloudwatch:PutDashboard",
-                "DashboardName DashboardBody=~DashboardBody",
+                "cloudwatch:DeleteDashboards",
+                json!({"DashboardNames": [change.id]}),
             )
         },
-        delete: |change| change.send("cloudwatch:DeleteDashboards", "DashboardNames[]=$"),
         ..BASE
     },
 ];
@@ -95,57 +109,51 @@ pub(super) const TYPES: &[ResourceType] = &[
 fn put_log_group(change: &mut Change<'_>) -> Progress {
     change.name("LogGroupName", 255);
     if change.is_new() {
-        change.send("logs:CreateLogGroup", "LogGroupName LogGroupClass")?;
+        let request = change.new.only(&["LogGroupName", "LogGroupClass"]);
+        change.send("logs:CreateLogGroup", request)?;
     }
     let arn = change.arn("logs", &format!("log-group:{}", change.id));
     change.set("Arn", format!("{arn}:*"));
     change.set("LogGroupArn", arn);
 
     sync_retention(change)?;
-    change.put_or_remove(
-        "KmsKeyId",
-        ("logs:AssociateKmsKey", "LogGroupName KmsKeyId"),
-        ("logs:DisassociateKmsKey", "LogGroupName"),
-    )?;
-    change.sync(
-        "DeletionProtectionEnabled",
-        "logs:PutLogGroupDeletionProtection",
-        "logGroupIdentifier=$ DeletionProtectionEnabled|false",
-    )
+    let calls = ["logs:AssociateKmsKey", "logs:DisassociateKmsKey"];
+    let group = json!({"logGroupName": change.id});
+    change.put_or_remove("KmsKeyId", calls, &group, "kmsKeyId")?;
+
+    let action = "logs:PutLogGroupDeletionProtection";
+    let group = json!({"logGroupIdentifier": change.id});
+    change.sync(&["DeletionProtectionEnabled"], action, &group)
 }
 
 pub(super) fn sync_retention(change: &mut Change<'_>) -> Progress {
-    change.put_or_remove(
-        "RetentionInDays",
-        ("logs:PutRetentionPolicy", "LogGroupName RetentionInDays"),
-        ("logs:DeleteRetentionPolicy", "LogGroupName"),
-    )
+    let calls = ["logs:PutRetentionPolicy", "logs:DeleteRetentionPolicy"];
+    let group = json!({"logGroupName": change.id});
+    change.put_or_remove("RetentionInDays", calls, &group, "retentionInDays")
 }
 
 fn name_filter(change: &mut Change<'_>) {
     change.name("FilterName", 255);
     change.set("Name", change.text("FilterName"));
-    change.id = join(change, "LogGroupName FilterName");
+    change.join_id(&["LogGroupName", "FilterName"]);
+}
+
+fn delete_filter(change: &mut Change<'_>, action: &'static str) -> Progress {
+    let request =
+        json!({"logGroupName": change["LogGroupName"], "filterName": change.attribute("Name")});
+    change.send(action, request)
 }
 
 fn put_metric_filter(change: &mut Change<'_>) -> Progress {
     name_filter(change);
 
     // A template lists the dimensions, and the API maps them.
-    let mut transformations = change.new["MetricTransformations"].clone();
-    let dimensions = transformations
-        .as_array_mut()
-        .into_iter()
-        .flatten()
-        .filter_map(|entry| entry.get_mut("Dimensions"));
-    for dimensions in dimensions {
-        *dimensions = serde_json::json!(super::tags::read(dimensions));
+    let mut request = change.new.clone();
+    let transformations = request["MetricTransformations"].as_array_mut();
+    for transformation in transformations.into_iter().flatten() {
+        if let Some(dimensions) = transformation.get_mut("Dimensions") {
+            *dimensions = json!(tags::read(dimensions));
+        }
     }
-    change
-        .call_with(
-            "logs:PutMetricFilter",
-            "*",
-            serde_json::json!({"MetricTransformations": transformations}),
-        )
-        .map(drop)
+    change.send("logs:PutMetricFilter", request)
 }

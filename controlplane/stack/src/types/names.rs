@@ -2,87 +2,98 @@
 
 use serde_json::{Value, json};
 
-use super::tags::{Tags, style};
-use super::{BASE, ResourceType};
-use crate::change::{Change, Progress, SCOPE, failure, unless_missing, without};
+use super::tags::{Form, Tags, style};
+use super::{BASE, ResourceType, properties};
+use crate::change::{Change, Fields, Progress, failure, without};
 use crate::resource::Wait;
 use crate::value::{at, is_off, items, text};
 
-const CLOUD_MAP_TAGS: Option<Tags> = Some(style(
-    "servicediscovery:TagResource",
-    "servicediscovery:UntagResource",
-    "ResourceARN=$Arn",
-));
+macro_rules! cloud_map {
+    ($operation:literal) => {
+        concat!("servicediscovery:", $operation)
+    };
+}
+
+const CLOUD_MAP_TAGS: Tags = style(
+    cloud_map!("TagResource"),
+    cloud_map!("UntagResource"),
+    |change| json!({"ResourceARN": change.attribute("Arn")}),
+);
 const ZONE_TAGS: &str = "route53:ChangeTagsForResource";
 
 pub(super) const TYPES: &[ResourceType] = &[
     ResourceType {
         name: "AWS::ServiceDiscovery::PrivateDnsNamespace",
-        fixed: "Name Vpc",
-        mutable: "Description",
-        attributes: "Id=$ Arn",
-        tags: CLOUD_MAP_TAGS,
-        put: |change| {
-            put_namespace(
-                change,
-                "servicediscovery:CreatePrivateDnsNamespace",
-                "servicediscovery:UpdatePrivateDnsNamespace",
-            )
+        properties: properties! {
+            Replacing: Name, Vpc;
+            Updatable: Description;
         },
-        delete: |change| change.send("servicediscovery:DeleteNamespace", "Id=$"),
+        attributes: &["Arn"],
+        id_attribute: Some("Id"),
+        tags: Some(CLOUD_MAP_TAGS),
+        put: |change| {
+            let create = cloud_map!("CreatePrivateDnsNamespace");
+            put_namespace(change, create, cloud_map!("UpdatePrivateDnsNamespace"))
+        },
+        delete: |change| change.send(cloud_map!("DeleteNamespace"), json!({"Id": change.id})),
+        ..BASE
     },
     ResourceType {
         name: "AWS::ServiceDiscovery::HttpNamespace",
-        fixed: "Name",
-        mutable: "Description",
-        attributes: "Id=$ Arn",
-        tags: CLOUD_MAP_TAGS,
-        put: |change| {
-            put_namespace(
-                change,
-                "servicediscovery:CreateHttpNamespace",
-                "servicediscovery:UpdateHttpNamespace",
-            )
+        properties: properties! {
+            Replacing: Name;
+            Updatable: Description;
         },
-        delete: |change| change.send("servicediscovery:DeleteNamespace", "Id=$"),
+        attributes: &["Arn"],
+        id_attribute: Some("Id"),
+        tags: Some(CLOUD_MAP_TAGS),
+        put: |change| {
+            let create = cloud_map!("CreateHttpNamespace");
+            put_namespace(change, create, cloud_map!("UpdateHttpNamespace"))
+        },
+        delete: |change| change.send(cloud_map!("DeleteNamespace"), json!({"Id": change.id})),
+        ..BASE
     },
     ResourceType {
         name: "AWS::ServiceDiscovery::Service",
-        fixed: "Name NamespaceId Type HealthCheckCustomConfig",
-        mutable: "Description DnsConfig",
-        attributes: "Id=$ Arn Name",
-        tags: CLOUD_MAP_TAGS,
-        put: |change| {
-            change.name("Name", 63);
-            let service =
-                change.create("servicediscovery:CreateService", "* -Tags", "Service.Id")?;
-            change.keep(&service, "Arn=Service.Arn Name=Service.Name");
-            if change.updated("Description DnsConfig") {
-                let fields = "Id=$ Service.Description=Description Service.DnsConfig.DnsRecords=DnsConfig.DnsRecords";
-                change.send("servicediscovery:UpdateService", fields)?;
-            }
-            Ok(())
+        properties: properties! {
+            Replacing: Name, NamespaceId, DnsConfig.NamespaceId, Type, HealthCheckCustomConfig;
+            Unchangeable: DnsConfig.RoutingPolicy = "MULTIVALUE";
+            Updatable: Description, DnsConfig;
         },
-        delete: |change| change.send("servicediscovery:DeleteService", "Id=$"),
+        attributes: &["Arn", "Name"],
+        id_attribute: Some("Id"),
+        tags: Some(CLOUD_MAP_TAGS),
+        put: put_service,
+        delete: |change| change.send(cloud_map!("DeleteService"), json!({"Id": change.id})),
+        ..BASE
     },
     ResourceType {
         name: "AWS::Route53::HostedZone",
-        fixed: "Name",
-        mutable: "HostedZoneConfig VPCs",
-        attributes: "Id=$ NameServers",
+        properties: properties! {
+            Replacing: Name;
+            Updatable: HostedZoneConfig, VPCs;
+        },
+        attributes: &["NameServers"],
+        id_attribute: Some("Id"),
         tags: Some(Tags {
             property: "HostedZoneTags",
+            resource: |change| json!({"ResourceType": "hostedzone", "ResourceId": change.id}),
             add: (ZONE_TAGS, "AddTags"),
             remove: (ZONE_TAGS, "RemoveTagKeys"),
-            ..style("", "", "ResourceType='hostedzone ResourceId=$")
+            form: Form::Pairs,
         }),
         put: put_zone,
-        delete: |change| change.send("route53:DeleteHostedZone", "Id=$"),
+        delete: |change| change.send("route53:DeleteHostedZone", json!({"Id": change.id})),
+        ..BASE
     },
     ResourceType {
         name: "AWS::Route53::RecordSet",
-        fixed: "HostedZoneId HostedZoneName",
-        mutable: "Name Type TTL ResourceRecords AliasTarget SetIdentifier Weight Comment",
+        properties: properties! {
+            Replacing: HostedZoneId, HostedZoneName;
+            Updatable: Name, Type, TTL, ResourceRecords, AliasTarget, SetIdentifier, Weight, Comment;
+        },
+        scope: &["HostedZoneId", "HostedZoneName", "Type", "SetIdentifier"],
         put: |change| {
             change.id = change.text("Name");
             let [old, new] = [&change.old, &change.new].map(|record| items(record).to_vec());
@@ -93,9 +104,11 @@ pub(super) const TYPES: &[ResourceType] = &[
     },
     ResourceType {
         name: "AWS::Route53::RecordSetGroup",
-        fixed: "HostedZoneId HostedZoneName",
-        mutable: "RecordSets Comment",
-        attributes: "Id=$",
+        properties: properties! {
+            Replacing: HostedZoneId, HostedZoneName;
+            Updatable: RecordSets, Comment;
+        },
+        id_attribute: Some("Id"),
         put: |change| {
             change.name("Id", 128);
             let (removed, added) = change.difference("RecordSets");
@@ -106,42 +119,64 @@ pub(super) const TYPES: &[ResourceType] = &[
     },
     ResourceType {
         name: "AWS::CertificateManager::Certificate",
-        fixed: "DomainName SubjectAlternativeNames DomainValidationOptions KeyAlgorithm ValidationMethod",
-        attributes: "CertificateArn=$",
+        // Unlike in AWS, the validation method decides how each renewal is ordered.
+        properties: properties! {
+            Replacing: DomainName, SubjectAlternativeNames, DomainValidationOptions, KeyAlgorithm = "RSA_2048", ValidationMethod;
+        },
+        id_attribute: Some("CertificateArn"),
         tags: Some(Tags {
+            property: "Tags",
+            resource: |change| json!({"CertificateArn": change.id}),
+            add: ("acm:AddTagsToCertificate", "Tags"),
             remove: ("acm:RemoveTagsFromCertificate", "Tags"),
-            form: super::tags::Form::Keyed,
-            ..style("acm:AddTagsToCertificate", "", "CertificateArn=$")
+            form: Form::Keyed,
         }),
-        // Roadstead writes the validation records itself, so DomainValidationOptions is not needed.
         put: |change| {
             if change.is_new() {
-                let fields = format!(
-                    "* -Tags -DomainValidationOptions IdempotencyToken='{}",
-                    change.context.nonce
-                );
-                change.create("acm:RequestCertificate", &fields, "CertificateArn")?;
+                // Roadstead writes the validation records itself.
+                let request = change.new.except(&["Tags", "DomainValidationOptions"]);
+                let request = request.with("IdempotencyToken", change.context.nonce);
+                change.create("acm:RequestCertificate", request, "CertificateArn")?;
                 change.wait = Some(Wait::Certificate(change.id.clone()));
             }
             Ok(())
         },
-        delete: |change| change.send("acm:DeleteCertificate", "CertificateArn=$"),
+        delete: |change| {
+            change.send(
+                "acm:DeleteCertificate",
+                json!({"CertificateArn": change.id}),
+            )
+        },
         ..BASE
     },
 ];
 
 fn put_namespace(change: &mut Change<'_>, create: &'static str, update: &'static str) -> Progress {
     if change.is_new() {
-        let started = change.call(create, "* -Tags")?;
-        let operation = change.call_with("servicediscovery:GetOperation", "", started)?;
+        let started = change.call(create, change.new.except(&["Tags"]))?;
+        let operation = change.call(cloud_map!("GetOperation"), started)?;
         change.take_id(&operation, "Operation.Targets.NAMESPACE")?;
-        change.set(
-            "Arn",
-            change.arn("servicediscovery", &format!("namespace/{}", change.id)),
-        );
+        let resource = format!("namespace/{}", change.id);
+        change.set("Arn", change.arn("servicediscovery", &resource));
     }
-    if change.updated("Description") {
-        change.send(update, "Id=$ Namespace.Description=Description")?;
+    if change.updated(&["Description"]) {
+        let request = json!({"Id": change.id, "Namespace": {"Description": change["Description"]}});
+        change.send(update, request)?;
+    }
+    Ok(())
+}
+
+fn put_service(change: &mut Change<'_>) -> Progress {
+    change.name("Name", 63);
+    let request = change.new.except(&["Tags"]);
+    let created = change.create(cloud_map!("CreateService"), request, "Service.Id")?;
+    change.set("Arn", at(&created, "Service.Arn"));
+    change.set("Name", at(&created, "Service.Name"));
+
+    if change.updated(&["Description", "DnsConfig"]) {
+        let service = json!({"Description": change["Description"], "DnsConfig": {"DnsRecords": change["DnsConfig.DnsRecords"]}});
+        let request = json!({"Id": change.id, "Service": service});
+        change.send(cloud_map!("UpdateService"), request)?;
     }
     Ok(())
 }
@@ -149,20 +184,20 @@ fn put_namespace(change: &mut Change<'_>, create: &'static str, update: &'static
 fn put_zone(change: &mut Change<'_>) -> Progress {
     let (removed, mut added) = change.difference("VPCs");
     if change.is_new() {
-        let fields = format!(
-            "Name HostedZoneConfig VPC=VPCs.0 CallerReference='{}",
-            change.context.nonce
-        );
-        let zone = change.create("route53:CreateHostedZone", &fields, "HostedZone.Id")?;
+        let request = json!({
+            "Name": change["Name"],
+            "HostedZoneConfig": change["HostedZoneConfig"],
+            "VPC": change["VPCs.0"],
+            "CallerReference": change.context.nonce,
+        });
+        let zone = change.create("route53:CreateHostedZone", request, "HostedZone.Id")?;
         change.id = change.id.trim_start_matches("/hostedzone/").to_owned();
-        change.keep(&zone, "NameServers=DelegationSet.NameServers");
-        added = without(&added, items(at(&change.new, "VPCs.0")));
-    } else {
-        change.sync(
-            "HostedZoneConfig",
-            "route53:UpdateHostedZoneComment",
-            "Id=$ Comment=HostedZoneConfig.Comment",
-        )?;
+        change.set("NameServers", at(&zone, "DelegationSet.NameServers"));
+        added = without(&added, items(&change["VPCs.0"]));
+    }
+    if change.updated(&["HostedZoneConfig"]) {
+        let request = json!({"Id": change.id, "Comment": change["HostedZoneConfig.Comment"]});
+        change.send("route53:UpdateHostedZoneComment", request)?;
     }
 
     // A private zone cannot lose its last VPC, so the new ones come first.
@@ -171,33 +206,29 @@ fn put_zone(change: &mut Change<'_>) -> Progress {
         ("route53:DisassociateVPCFromHostedZone", removed),
     ] {
         for vpc in vpcs {
-            change.call_with(action, "Id=$", json!({"VPC": vpc}))?;
+            change.send(action, json!({"Id": change.id, "VPC": vpc}))?;
         }
     }
     Ok(())
 }
 
 fn replace_records(change: &mut Change<'_>, removed: &[Value], added: &[Value]) -> Progress {
+    const ACTION: &str = "route53:ChangeResourceRecordSets";
     let zone = zone_id(change)?;
-    change.set(SCOPE, zone.as_str());
-    for (action, records) in [("DELETE", removed), ("CREATE", added)] {
-        for record in records {
-            let mut set = change.request("* -HostedZoneId -HostedZoneName -Comment", record);
-            if !is_off(&record["ResourceRecords"]) {
-                set["ResourceRecords"] = items(&record["ResourceRecords"])
-                    .iter()
-                    .map(|value| json!({"Value": value}))
-                    .collect();
-            }
-
-            let request = json!({"Id": zone, "ChangeBatch": {"Changes": [{"Action": action, "ResourceRecordSet": set}]}});
-            let response = change.call_with("route53:ChangeResourceRecordSets", "", request);
-            if action == "DELETE" {
-                unless_missing(response)
-            } else {
-                response
-            }?;
+    let request = |action: &str, record: &Value| {
+        let mut set = record.except(&["HostedZoneId", "HostedZoneName", "Comment"]);
+        if !is_off(&record["ResourceRecords"]) {
+            let values = items(&record["ResourceRecords"]).iter();
+            set["ResourceRecords"] = values.map(|value| json!({"Value": value})).collect();
         }
+        json!({"Id": zone, "ChangeBatch": {"Changes": [{"Action": action, "ResourceRecordSet": set}]}})
+    };
+
+    for record in removed {
+        change.remove(ACTION, request("DELETE", record))?;
+    }
+    for record in added {
+        change.send(ACTION, request("CREATE", record))?;
     }
     Ok(())
 }
@@ -207,24 +238,11 @@ fn zone_id(change: &mut Change<'_>) -> Progress<String> {
         return Ok(change.text("HostedZoneId"));
     }
 
-    let name = format!(
-        "{}.",
-        change
-            .text("HostedZoneName")
-            .trim_end_matches('.')
-            .to_lowercase()
-    );
-    let zones = change.call_with(
-        "route53:ListHostedZonesByName",
-        "",
-        json!({"DNSName": name}),
-    )?;
-    match Vec::from_iter(
-        items(&zones["HostedZones"])
-            .iter()
-            .filter(|zone| zone["Name"] == *name),
-    )[..]
-    {
+    let name = change.text("HostedZoneName").to_lowercase();
+    let name = format!("{}.", name.trim_end_matches('.'));
+    let response = change.call("route53:ListHostedZonesByName", json!({"DNSName": name}))?;
+    let zones = items(&response["HostedZones"]).iter();
+    match Vec::from_iter(zones.filter(|zone| zone["Name"] == *name))[..] {
         [zone] => text(&zone["Id"]).ok_or_else(|| failure("the zone has no ID")),
         [] => Err(failure(format!("No hosted zone is named {name}"))),
         _ => Err(failure(format!(

@@ -3,9 +3,8 @@
 use serde_json::{Value, json};
 
 use super::tags::{Form, Tags, style};
-use super::vpc::join;
-use super::{BASE, ResourceType};
-use crate::change::{Change, Progress, failure, unless_missing};
+use super::{BASE, ResourceType, properties};
+use crate::change::{Change, Fields, Progress, failure};
 use crate::value::text;
 
 macro_rules! scaling {
@@ -14,46 +13,46 @@ macro_rules! scaling {
     };
 }
 
-const TARGET: &str = "ResourceId ScalableDimension ServiceNamespace";
+const TAGS: Tags = style(
+    scaling!("TagResource"),
+    scaling!("UntagResource"),
+    |change| json!({"ResourceARN": change.attribute("Arn")}),
+);
+const TARGET: &[&str] = &["ResourceId", "ScalableDimension", "ServiceNamespace"];
 
 pub(super) const TYPES: &[ResourceType] = &[
     ResourceType {
         name: "AWS::ApplicationAutoScaling::ScalableTarget",
-        fixed: TARGET,
-        mutable: "MinCapacity MaxCapacity RoleARN SuspendedState ScheduledActions",
-        attributes: "Id=$",
+        properties: properties! {
+            Replacing: ResourceId, ScalableDimension, ServiceNamespace;
+            Updatable: MinCapacity, MaxCapacity, RoleARN, ScheduledActions,
+                SuspendedState = {"DynamicScalingInSuspended": false, "DynamicScalingOutSuspended": false, "ScheduledScalingSuspended": false};
+        },
+        id_attribute: Some("Id"),
         tags: Some(Tags {
             form: Form::Map,
-            ..style(
-                scaling!("TagResource"),
-                scaling!("UntagResource"),
-                "ResourceARN=$Arn",
-            )
+            ..TAGS
         }),
         put: put_target,
-        delete: |change| change.send(scaling!("DeregisterScalableTarget"), TARGET),
+        delete: |change| change.send(scaling!("DeregisterScalableTarget"), change.values(TARGET)),
+        ..BASE
     },
     ResourceType {
         name: "AWS::ApplicationAutoScaling::ScalingPolicy",
-        fixed: "PolicyName ScalingTargetId ResourceId ScalableDimension ServiceNamespace",
-        mutable: "PolicyType StepScalingPolicyConfiguration TargetTrackingScalingPolicyConfiguration",
-        attributes: "Arn=$",
+        properties: properties! {
+            Replacing: PolicyName, ScalingTargetId, ResourceId, ScalableDimension, ServiceNamespace;
+            Updatable: PolicyType, StepScalingPolicyConfiguration, TargetTrackingScalingPolicyConfiguration;
+        },
+        id_attribute: Some("Arn"),
         put: |change| {
-            let response = change.call_with(
-                scaling!("PutScalingPolicy"),
-                "* -ScalingTargetId",
-                target_of_policy(change),
-            )?;
+            let policy = change.new.except(&["ScalingTargetId"]);
+            let request = policy.merged(&target_of_policy(change));
+            let response = change.call(scaling!("PutScalingPolicy"), request)?;
             change.take_id(&response, "PolicyARN")
         },
         delete: |change| {
-            change
-                .call_with(
-                    scaling!("DeleteScalingPolicy"),
-                    "PolicyName",
-                    target_of_policy(change),
-                )
-                .map(drop)
+            let request = target_of_policy(change).with("PolicyName", &change["PolicyName"]);
+            change.send(scaling!("DeleteScalingPolicy"), request)
         },
         ..BASE
     },
@@ -64,41 +63,36 @@ fn target_of_policy(change: &Change<'_>) -> Value {
         [id, dimension, namespace] => {
             json!({"ResourceId": id, "ScalableDimension": dimension, "ServiceNamespace": namespace})
         }
-        _ => change.request(TARGET, &change.new),
+        _ => change.values(TARGET),
     }
 }
 
 fn put_target(change: &mut Change<'_>) -> Progress {
-    change.id = join(change, TARGET);
+    change.join_id(TARGET);
+    let query = json!({"ServiceNamespace": change["ServiceNamespace"], "ResourceIds": [change["ResourceId"]]});
     change.require_absent(
         scaling!("DescribeScalableTargets"),
-        "ServiceNamespace ResourceIds[]=ResourceId",
+        query,
         "ScalableTargets.0",
     )?;
 
-    let flags = "DynamicScalingInSuspended|false DynamicScalingOutSuspended|false ScheduledScalingSuspended|false";
-    let suspended = change.request(&format!("* {flags}"), &change.new["SuspendedState"]);
-    let response = change.call_with(
-        scaling!("RegisterScalableTarget"),
-        "* -Tags -ScheduledActions",
-        json!({"SuspendedState": suspended}),
-    )?;
-    change.keep(&response, "Arn=ScalableTargetARN");
+    let mut request = change.new.except(&["Tags", "ScheduledActions"]);
+    let flags = change.defaults["SuspendedState"].clone();
+    request["SuspendedState"] = flags.merged(&change["SuspendedState"]);
+    let response = change.call(scaling!("RegisterScalableTarget"), request)?;
+    change.set("Arn", &response["ScalableTargetARN"]);
 
     let (removed, added) = change.difference("ScheduledActions");
     for action in &removed {
-        unless_missing(change.call_with(
-            scaling!("DeleteScheduledAction"),
-            TARGET,
-            change.request("ScheduledActionName", action),
-        ))?;
+        let request = change
+            .values(TARGET)
+            .merged(&action.only(&["ScheduledActionName"]));
+        change.remove(scaling!("DeleteScheduledAction"), request)?;
     }
     for action in &added {
-        change.call_with(
-            scaling!("PutScheduledAction"),
-            TARGET,
-            with_timestamps(change.request("*", action), ["StartTime", "EndTime"])?,
-        )?;
+        let request = change.values(TARGET).merged(action);
+        let request = with_timestamps(request, ["StartTime", "EndTime"])?;
+        change.send(scaling!("PutScheduledAction"), request)?;
     }
     Ok(())
 }

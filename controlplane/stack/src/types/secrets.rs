@@ -3,174 +3,192 @@
 use serde_json::{Value, json};
 
 use super::tags::{Form, Tags, style};
-use super::{BASE, ResourceType};
-use crate::change::{Change, GENERATED_NAME, Progress, failure};
+use super::{BASE, ResourceType, properties};
+use crate::change::{Change, Fields, GENERATED_NAME, Progress, failure, is_set, json_text};
 use crate::value::{at, fields, is_true, items, text};
 
-const VALUE: &str = "SecretString GenerateSecretString";
+const SECRET_TAGS: Tags = style(
+    "secretsmanager:TagResource",
+    "secretsmanager:UntagResource",
+    |change| json!({"SecretId": change.id}),
+);
+const PARAMETER_TAGS: Tags = style(
+    "ssm:AddTagsToResource",
+    "ssm:RemoveTagsFromResource",
+    |change| json!({"ResourceType": "Parameter", "ResourceId": change.id}),
+);
+const KEY_TAGS: Tags = style(
+    "kms:TagResource",
+    "kms:UntagResource",
+    |change| json!({"KeyId": change.id}),
+);
 
 pub(super) const TYPES: &[ResourceType] = &[
     ResourceType {
         name: "AWS::SecretsManager::Secret",
-        fixed: "Name",
-        mutable: "Description KmsKeyId SecretString GenerateSecretString",
-        attributes: "Id=$",
-        tags: Some(style(
-            "secretsmanager:TagResource",
-            "secretsmanager:UntagResource",
-            "SecretId=$",
-        )),
+        properties: properties! {
+            Replacing: Name;
+            Updatable: Description = "", KmsKeyId = "", SecretString, GenerateSecretString;
+        },
+        id_attribute: Some("Id"),
+        tags: Some(SECRET_TAGS),
         put: put_secret,
         // A chosen name must be free for the next deployment, as in AWS. Any other secret stays recoverable.
         delete: |change| {
-            let is_recoverable =
-                change.attributes.contains_key(GENERATED_NAME) && !change.context.is_rollback;
-            let mode = if is_recoverable {
-                "RecoveryWindowInDays='7"
+            let is_generated = change.attributes.contains_key(GENERATED_NAME);
+            let request = if is_generated && !change.context.is_rollback {
+                json!({"SecretId": change.id, "RecoveryWindowInDays": 7})
             } else {
-                "ForceDeleteWithoutRecovery='true"
+                json!({"SecretId": change.id, "ForceDeleteWithoutRecovery": true})
             };
-            change.send("secretsmanager:DeleteSecret", &format!("SecretId=$ {mode}"))
+            change.send("secretsmanager:DeleteSecret", request)
         },
+        ..BASE
     },
     ResourceType {
         name: "AWS::SecretsManager::ResourcePolicy",
-        fixed: "SecretId",
-        mutable: "ResourcePolicy BlockPublicPolicy",
-        attributes: "Id=$",
+        properties: properties! {
+            Replacing: SecretId;
+            Updatable: ResourcePolicy, BlockPublicPolicy;
+        },
+        id_attribute: Some("Id"),
         put: |change| {
             change.id = change.text("SecretId");
-            change.require_absent(
-                "secretsmanager:GetResourcePolicy",
-                "SecretId",
-                "ResourcePolicy",
-            )?;
+            let secret = json!({"SecretId": change.id});
+            change.require_absent("secretsmanager:GetResourcePolicy", secret, "ResourcePolicy")?;
+            let policy = json_text(&change["ResourcePolicy"]);
+            let request = change.new.clone().with("ResourcePolicy", policy);
+            change.send("secretsmanager:PutResourcePolicy", request)
+        },
+        delete: |change| {
             change.send(
-                "secretsmanager:PutResourcePolicy",
-                "* ResourcePolicy=~ResourcePolicy",
+                "secretsmanager:DeleteResourcePolicy",
+                json!({"SecretId": change.id}),
             )
         },
-        delete: |change| change.send("secretsmanager:DeleteResourcePolicy", "SecretId"),
         ..BASE
     },
     ResourceType {
         name: "AWS::SSM::Parameter",
-        fixed: "Name",
-        mutable: "Type Value Description Tier DataType",
-        attributes: "Type Value Arn",
-        tags: Some(style(
-            "ssm:AddTagsToResource",
-            "ssm:RemoveTagsFromResource",
-            "ResourceType='Parameter ResourceId=$",
-        )),
+        properties: properties! {
+            Replacing: Name;
+            Updatable: Type, Value, Description = "", Tier = "Standard", DataType = "text";
+        },
+        attributes: &["Type", "Value", "Arn"],
+        tags: Some(PARAMETER_TAGS),
         put: put_parameter,
-        delete: |change| change.send("ssm:DeleteParameter", "Name=$"),
+        delete: |change| change.send("ssm:DeleteParameter", json!({"Name": change.id})),
+        ..BASE
     },
     ResourceType {
         name: "AWS::KMS::Key",
-        fixed: "KeySpec KeyUsage Origin",
-        mutable: "Description KeyPolicy Enabled EnableKeyRotation RotationPeriodInDays PendingWindowInDays",
-        attributes: "KeyId=$ Arn",
+        // A replacement would make everything unreadable that the key has encrypted.
+        properties: properties! {
+            Unchangeable: KeySpec = "SYMMETRIC_DEFAULT", KeyUsage = "ENCRYPT_DECRYPT", Origin = "AWS_KMS";
+            Updatable: Description, KeyPolicy, Enabled = true, EnableKeyRotation = false, RotationPeriodInDays = 365,
+                PendingWindowInDays = 30;
+        },
+        attributes: &["Arn"],
+        id_attribute: Some("KeyId"),
         tags: Some(Tags {
             form: Form::Kms,
-            ..style("kms:TagResource", "kms:UntagResource", "KeyId=$")
+            ..KEY_TAGS
         }),
         put: put_key,
-        delete: |change| change.send("kms:ScheduleKeyDeletion", "KeyId=$ PendingWindowInDays"),
+        delete: |change| {
+            let request =
+                json!({"KeyId": change.id, "PendingWindowInDays": change["PendingWindowInDays"]});
+            change.send("kms:ScheduleKeyDeletion", request)
+        },
+        ..BASE
     },
     ResourceType {
         name: "AWS::KMS::Alias",
-        fixed: "AliasName",
-        mutable: "TargetKeyId",
+        properties: properties! {
+            Replacing: AliasName;
+            Updatable: TargetKeyId;
+        },
         put: |change| {
             change.id = change.text("AliasName");
-            change.send(
-                if change.is_new() {
-                    "kms:CreateAlias"
-                } else {
-                    "kms:UpdateAlias"
-                },
-                "*",
-            )
+            let calls = ["kms:CreateAlias", "kms:UpdateAlias"];
+            change.create_or_update(calls, change.new.clone()).map(drop)
         },
-        delete: |change| change.send("kms:DeleteAlias", "AliasName"),
+        delete: |change| change.send("kms:DeleteAlias", json!({"AliasName": change.id})),
         ..BASE
     },
 ];
 
+fn has_value(secret: &Value) -> bool {
+    is_set(secret, "SecretString") || is_set(secret, "GenerateSecretString")
+}
+
 fn put_secret(change: &mut Change<'_>) -> Progress {
     change.name("Name", 255);
     if change.is_new() {
-        let value = secret_value(change)?;
-        let response = change.call_with(
-            "secretsmanager:CreateSecret",
-            "Name Description KmsKeyId",
-            value,
-        )?;
-        return change.take_id(&response, "ARN");
-    }
-
-    change.sync(
-        "Description KmsKeyId",
-        "secretsmanager:UpdateSecret",
-        "SecretId=$ Description| KmsKeyId|",
-    )?;
-    if !change.changed(VALUE) || !(change.has("SecretString") || change.has("GenerateSecretString"))
-    {
+        let settings = change.new.only(&["Name", "Description", "KmsKeyId"]);
+        let request = secret_value(change)?.merged(&settings);
+        change.create("secretsmanager:CreateSecret", request, "ARN")?;
         return Ok(());
     }
-    // The old tasks still use the password from before the update.
-    if change.context.is_rollback && change.has("GenerateSecretString") {
-        return restore_previous_version(change);
+
+    let secret = json!({"SecretId": change.id});
+    change.sync(
+        &["Description", "KmsKeyId"],
+        "secretsmanager:UpdateSecret",
+        &secret,
+    )?;
+    if !change.changed(&["SecretString", "GenerateSecretString"]) {
+        return Ok(());
     }
-    let value = secret_value(change)?;
-    change
-        .call_with("secretsmanager:PutSecretValue", "SecretId=$", value)
-        .map(drop)
+
+    // The old tasks still use the value from before the update, which may have been generated or set by hand.
+    if change.context.is_rollback && has_value(&change.old) {
+        return restore_previous_version(change, &secret);
+    }
+    if !change.context.is_rollback && has_value(&change.new) {
+        let request = secret_value(change)?.merged(&secret);
+        change.send("secretsmanager:PutSecretValue", request)?;
+    }
+    Ok(())
 }
 
 fn secret_value(change: &mut Change<'_>) -> Progress<Value> {
     let options = change.new["GenerateSecretString"].clone();
     if options.is_null() {
-        return Ok(change.request("SecretString=~SecretString", &change.new));
+        return Ok(json!({"SecretString": json_text(&change["SecretString"])}));
     }
     if change.has("SecretString") {
         return Err(failure("Set either SecretString or GenerateSecretString."));
     }
 
-    let request = change.request("* -SecretStringTemplate -GenerateStringKey", &options);
+    let request = options.except(&["SecretStringTemplate", "GenerateStringKey"]);
     let password =
-        change.call_with("secretsmanager:GetRandomPassword", "", request)?["RandomPassword"].take();
+        change.call("secretsmanager:GetRandomPassword", request)?["RandomPassword"].take();
     change.secrets.extend(text(&password));
 
     let Some(key) = text(&options["GenerateStringKey"]) else {
         return Ok(json!({"SecretString": password}));
     };
     let template = text(&options["SecretStringTemplate"])
-        .and_then(|template| serde_json::from_str::<Value>(&template).ok());
-    let mut secret = template
+        .and_then(|template| serde_json::from_str::<Value>(&template).ok())
         .filter(Value::is_object)
         .ok_or_else(|| failure("SecretStringTemplate must be a JSON object."))?;
-    secret[key] = password;
-    Ok(json!({"SecretString": secret.to_string()}))
+    Ok(json!({"SecretString": template.with(&key, password).to_string()}))
 }
 
-fn restore_previous_version(change: &mut Change<'_>) -> Progress {
-    let secret = change.call("secretsmanager:DescribeSecret", "SecretId=$")?;
+fn restore_previous_version(change: &mut Change<'_>, secret: &Value) -> Progress {
+    let described = change.call("secretsmanager:DescribeSecret", secret.clone())?;
     let version = |stage: &str| {
-        let mut versions = fields(&secret["VersionIdsToStages"]);
-        versions
+        fields(&described["VersionIdsToStages"])
             .find(|(_, stages)| items(stages).contains(&stage.into()))
             .map(|(id, _)| id)
     };
 
     if let Some(previous) = version("AWSPREVIOUS") {
-        let request =
-            json!({"MoveToVersionId": previous, "RemoveFromVersionId": version("AWSCURRENT")});
-        change.call_with(
+        let request = json!({"VersionStage": "AWSCURRENT", "MoveToVersionId": previous, "RemoveFromVersionId": version("AWSCURRENT")});
+        change.send(
             "secretsmanager:UpdateSecretVersionStage",
-            "SecretId=$ VersionStage='AWSCURRENT",
-            request,
+            request.merged(secret),
         )?;
     }
     Ok(())
@@ -178,57 +196,63 @@ fn restore_previous_version(change: &mut Change<'_>) -> Progress {
 
 fn put_parameter(change: &mut Change<'_>) -> Progress {
     change.name("Name", 255);
-    if change.changed("Type Value Description Tier DataType") {
-        change.call_with(
-            "ssm:PutParameter",
-            "* -Tags Description|",
-            json!({"Overwrite": !change.is_new()}),
-        )?;
+    let mut request = change.new.except(&["Tags"]).with_default("Description", "");
+
+    if change.is_new() {
+        change.send("ssm:PutParameter", request)?;
+    } else if change.changed(&["Type", "Value", "Description", "Tier", "DataType"]) {
+        // A pipeline may have written a newer value. The API needs one in every request.
+        let response = change.call("ssm:GetParameters", json!({"Names": [change.id]}))?;
+        let live = at(&response, "Parameters.0.Value");
+        let value = change.overwrite("Value", live);
+        if let Some(value) = text(&value).or_else(|| text(live))
+            && change.has("Value")
+        {
+            request["Value"] = value.into();
+        }
+        change.send("ssm:PutParameter", request.with("Overwrite", true))?;
     }
 
     change.set("Type", change.text("Type"));
     change.set("Value", change.text("Value"));
-    change.set(
-        "Arn",
-        change.arn(
-            "ssm",
-            &format!("parameter/{}", change.id.trim_start_matches('/')),
-        ),
-    );
+    let resource = format!("parameter/{}", change.id.trim_start_matches('/'));
+    change.set("Arn", change.arn("ssm", &resource));
     Ok(())
 }
 
 fn put_key(change: &mut Change<'_>) -> Progress {
-    let key = change.create(
-        "kms:CreateKey",
-        "Description KeySpec KeyUsage Origin Policy=~KeyPolicy",
-        "KeyMetadata.KeyId",
-    )?;
-    change.keep(&key, "Arn=KeyMetadata.Arn");
+    let policy = json_text(&change["KeyPolicy"]);
+    let settings = change
+        .new
+        .only(&["Description", "KeySpec", "KeyUsage", "Origin"]);
+    let request = settings.with("Policy", &policy);
+    let created = change.create("kms:CreateKey", request, "KeyMetadata.KeyId")?;
+    change.set("Arn", at(&created, "KeyMetadata.Arn"));
 
     // As in AWS, a removed policy stays in force.
-    if change.updated("KeyPolicy") && change.has("KeyPolicy") {
-        change.send("kms:PutKeyPolicy", "KeyId=$ Policy=~KeyPolicy")?;
+    let key = json!({"KeyId": change.id});
+    if change.updated(&["KeyPolicy"]) && change.has("KeyPolicy") {
+        change.send("kms:PutKeyPolicy", key.clone().with("Policy", policy))?;
     }
-    if change.updated("Description") {
-        change.send("kms:UpdateKeyDescription", "KeyId=$ Description")?;
+    if !change.is_new() {
+        change.sync(&["Description"], "kms:UpdateKeyDescription", &key)?;
     }
 
-    let is_enabled = !change.has("Enabled") || is_true(at(&change.new, "Enabled"));
-    if is_enabled && change.updated("Enabled") {
-        change.send("kms:EnableKey", "KeyId=$")?;
+    // The rotation of a disabled key cannot be changed.
+    let is_enabled = is_true(&change["Enabled"]);
+    if is_enabled && change.updated(&["Enabled"]) {
+        change.send("kms:EnableKey", key.clone())?;
     }
-    if is_true(at(&change.new, "EnableKeyRotation")) {
-        change.sync(
-            "EnableKeyRotation RotationPeriodInDays",
-            "kms:EnableKeyRotation",
-            "KeyId=$ RotationPeriodInDays|365",
-        )?;
-    } else if change.updated("EnableKeyRotation") {
-        change.send("kms:DisableKeyRotation", "KeyId=$")?;
+    let is_rotated = is_true(&change["EnableKeyRotation"]);
+    if is_rotated && change.changed(&["EnableKeyRotation", "RotationPeriodInDays"]) {
+        let request = change.values(&["RotationPeriodInDays"]).merged(&key);
+        change.send("kms:EnableKeyRotation", request)?;
     }
-    if !is_enabled {
-        change.sync("Enabled", "kms:DisableKey", "KeyId=$")?;
+    if !is_rotated && change.updated(&["EnableKeyRotation"]) {
+        change.send("kms:DisableKeyRotation", key.clone())?;
+    }
+    if !is_enabled && change.changed(&["Enabled"]) {
+        change.send("kms:DisableKey", key)?;
     }
     Ok(())
 }

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::change::{Change, Progress};
+use crate::change::{Change, Fields, Progress};
 use crate::value::{at, fields, items, text};
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Tags {
     pub(super) property: &'static str,
-    /// The request fields that name the resource.
-    pub(super) resource: &'static str,
+    /// Returns the request fields that name the resource.
+    pub(super) resource: fn(&Change<'_>) -> Value,
     /// An action, and its field for the tags.
     pub(super) add: (&'static str, &'static str),
     pub(super) remove: (&'static str, &'static str),
@@ -25,10 +25,16 @@ pub(super) enum Form {
     /// A removal takes pairs too.
     Keyed,
     Kms,
+    /// The type sends its tags itself.
+    Inline,
 }
 
 /// Returns the most common style.
-pub(super) const fn style(add: &'static str, remove: &'static str, resource: &'static str) -> Tags {
+pub(super) const fn style(
+    add: &'static str,
+    remove: &'static str,
+    resource: fn(&Change<'_>) -> Value,
+) -> Tags {
     Tags {
         property: "Tags",
         resource,
@@ -42,7 +48,7 @@ pub(super) const EC2: Tags = Tags {
     add: ("ec2:CreateTags", "Tag"),
     remove: ("ec2:DeleteTags", "Tag"),
     form: Form::Keyed,
-    ..style("", "", "ResourceId[]=$")
+    ..style("", "", |change| json!({"ResourceId": [change.id]}))
 };
 
 /// Reads a list of pairs, or a map.
@@ -60,8 +66,10 @@ pub(super) fn read(tags: &Value) -> BTreeMap<String, String> {
 }
 
 impl Tags {
-    /// For a type that sends its tags itself.
-    pub(super) const INLINE: Self = style("", "", "");
+    pub(super) const INLINE: Self = Self {
+        form: Form::Inline,
+        ..EC2
+    };
 
     /// Adds the stack's tags to a resource's own, which win.
     pub(crate) fn merge(self, properties: &mut Value, inherited: &BTreeMap<String, String>) {
@@ -76,12 +84,12 @@ impl Tags {
     }
 
     pub(super) fn sync(self, change: &mut Change<'_>) -> Progress {
-        if self.resource.is_empty() {
+        if self.form == Form::Inline {
             return Ok(());
         }
         let (old, mut new) = (
-            read(&change.old[self.property]),
-            read(&change.new[self.property]),
+            read(at(&change.old, self.property)),
+            read(at(&change.new, self.property)),
         );
 
         let removed = old.keys().filter(|key| !new.contains_key(*key));
@@ -93,11 +101,8 @@ impl Tags {
             }
         }));
         if !removed.is_empty() {
-            change.call_with(
-                self.remove.0,
-                self.resource,
-                json!({self.remove.1: removed}),
-            )?;
+            let request = (self.resource)(change).with(self.remove.1, removed);
+            change.send(self.remove.0, request)?;
         }
 
         new.retain(|key, value| old.get(key) != Some(value));
@@ -108,12 +113,12 @@ impl Tags {
                     .iter()
                     .map(|(key, value)| json!({"TagKey": key, "TagValue": value}))
                     .collect(),
-                Form::Pairs | Form::Keyed => new
+                Form::Pairs | Form::Keyed | Form::Inline => new
                     .iter()
                     .map(|(key, value)| json!({"Key": key, "Value": value}))
                     .collect(),
             };
-            change.call_with(self.add.0, self.resource, json!({self.add.1: added}))?;
+            change.send(self.add.0, (self.resource)(change).with(self.add.1, added))?;
         }
         Ok(())
     }

@@ -4,63 +4,65 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
 
 use super::tags::{Tags, style};
-use super::vpc::join;
-use super::{BASE, ResourceType};
-use crate::change::{Change, Progress};
-use crate::value::{fields, text};
+use super::{BASE, ResourceType, properties};
+use crate::change::{Change, Fields, Progress};
+use crate::value::{at, fields, text};
 
-const TAGS: Option<Tags> = Some(style(
+const TAGS: Tags = style(
     "wafv2:TagResource",
     "wafv2:UntagResource",
-    "ResourceARN=$Arn",
-));
-const REFERENCE: &str = "Name=$Name Scope Id=$Id";
+    |change| json!({"ResourceARN": change.attribute("Arn")}),
+);
 
 pub(super) const TYPES: &[ResourceType] = &[
     ResourceType {
         name: "AWS::WAFv2::IPSet",
-        fixed: "Name Scope IPAddressVersion",
-        mutable: "Description Addresses",
-        attributes: "Arn Id",
-        tags: TAGS,
+        properties: properties! {
+            Replacing: Name, Scope;
+            Unchangeable: IPAddressVersion;
+            Updatable: Description, Addresses;
+        },
+        attributes: &["Arn", "Id"],
+        tags: Some(TAGS),
         put: |change| {
-            put(
-                change,
-                ["wafv2:CreateIPSet", "wafv2:GetIPSet", "wafv2:UpdateIPSet"],
-            )
+            let calls = ["wafv2:CreateIPSet", "wafv2:GetIPSet", "wafv2:UpdateIPSet"];
+            put(change, calls)
         },
         delete: |change| delete(change, "wafv2:GetIPSet", "wafv2:DeleteIPSet"),
+        ..BASE
     },
     ResourceType {
         name: "AWS::WAFv2::WebACL",
-        fixed: "Name Scope",
-        mutable: "Description DefaultAction Rules VisibilityConfig",
-        attributes: "Arn Id",
-        tags: TAGS,
+        properties: properties! {
+            Replacing: Name, Scope;
+            Updatable: Description, DefaultAction, Rules, VisibilityConfig;
+        },
+        attributes: &["Arn", "Id"],
+        tags: Some(TAGS),
         put: |change| {
-            put(
-                change,
-                [
-                    "wafv2:CreateWebACL",
-                    "wafv2:GetWebACL",
-                    "wafv2:UpdateWebACL",
-                ],
-            )
+            let calls = [
+                "wafv2:CreateWebACL",
+                "wafv2:GetWebACL",
+                "wafv2:UpdateWebACL",
+            ];
+            put(change, calls)
         },
         delete: |change| delete(change, "wafv2:GetWebACL", "wafv2:DeleteWebACL"),
+        ..BASE
     },
     ResourceType {
         name: "AWS::WAFv2::WebACLAssociation",
-        fixed: "ResourceArn WebACLArn",
+        properties: properties! { Replacing: ResourceArn, WebACLArn; },
         put: |change| {
-            change.id = join(change, "ResourceArn WebACLArn");
-            change.send("wafv2:AssociateWebACL", "*")
+            change.join_id(&["ResourceArn", "WebACLArn"]);
+            change.send("wafv2:AssociateWebACL", change.new.clone())
         },
         // A replacement has already attached its own web ACL, which must stay.
         delete: |change| {
-            let attached = change.call("wafv2:GetWebACLForResource", "ResourceArn")?;
-            if attached["WebACL"]["ARN"] == change.old["WebACLArn"] {
-                change.send("wafv2:DisassociateWebACL", "ResourceArn")?;
+            let resource = change.values(&["ResourceArn"]);
+            let attached = change.call("wafv2:GetWebACLForResource", resource.clone())?;
+            if attached["WebACL"]["ARN"] == change["WebACLArn"] {
+                change.send("wafv2:DisassociateWebACL", resource)?;
             }
             Ok(())
         },
@@ -69,33 +71,35 @@ pub(super) const TYPES: &[ResourceType] = &[
 ];
 
 fn put(change: &mut Change<'_>, [create, get, update]: [&'static str; 3]) -> Progress {
+    change.name("Name", 128);
+    let rules = for_api(&change.new["Rules"]);
+    let request = change.new.except(&["Tags"]).with("Rules", rules);
+
     if change.is_new() {
-        change.name("Name", 128);
-        let created = change.call_with(create, "* -Tags -Rules", rules(change))?;
-        change.keep(&created, "Name=Summary.Name Id=Summary.Id Arn=Summary.ARN");
-        let id = text(&created["Summary"]["Id"]).unwrap_or_default();
-        change.id = format!("{}|{id}|{}", change.id, change.text("Scope"));
+        let created = change.create(create, request, "Summary.Id")?;
+        for name in ["Name", "Id", "Arn"] {
+            change.set(name, at(&created["Summary"], name));
+        }
+        change.id = [change.text("Name"), change.id.clone(), change.text("Scope")].join("|");
         return Ok(());
     }
-
-    let mut extra = rules(change);
-    extra["LockToken"] = change.call(get, REFERENCE)?["LockToken"].take();
-    let request = format!("* -Tags -IPAddressVersion {REFERENCE}");
-    change.call_with(update, &request, extra).map(drop)
+    let reference = locked_reference(change, get)?;
+    change.send(
+        update,
+        request.except(&["IPAddressVersion"]).merged(&reference),
+    )
 }
 
 fn delete(change: &mut Change<'_>, get: &'static str, delete: &'static str) -> Progress {
-    let token = change.call(get, REFERENCE)?["LockToken"].take();
-    change
-        .call_with(delete, REFERENCE, json!({"LockToken": token}))
-        .map(drop)
+    let reference = locked_reference(change, get)?;
+    change.send(delete, reference)
 }
 
-fn rules(change: &Change<'_>) -> Value {
-    match &change.new["Rules"] {
-        Value::Null => json!({}),
-        rules => json!({"Rules": for_api(rules)}),
-    }
+/// Returns the fields that name the resource in a write.
+fn locked_reference(change: &mut Change<'_>, get: &'static str) -> Progress<Value> {
+    let reference = json!({"Name": change.attribute("Name"), "Scope": change["Scope"], "Id": change.attribute("Id")});
+    let response = change.call(get, reference.clone())?;
+    Ok(reference.with("LockToken", &response["LockToken"]))
 }
 
 /// A template's rules differ from the API's in a few fields, and can have numbers as text.

@@ -7,6 +7,7 @@ mod permissions;
 mod rollbacks;
 mod secrets;
 mod types;
+mod updates;
 
 use std::time::Duration;
 

@@ -8,7 +8,7 @@ use roadstead_wire::Fault;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::prepare::{self, StackRequest};
+use super::prepare::{self, Prepared, StackRequest};
 use super::{binding, describe, operation, runner, storage, validation};
 use crate::api::Api;
 use crate::api::aws::Nothing;
@@ -61,19 +61,8 @@ pub(super) async fn create(api: &Api, request: StackRequest) -> Result<Value, Ap
     let prepared = Box::pin(prepare::definition(api, &authorized, &request)).await?;
     let definition = storage::add_definition(api, &stack, &prepared.graph.definition).await?;
 
-    let mut changes = Vec::new();
-    if !prepared.is_unchanged {
-        let copy = api.dry_run().await?;
-        operation::begin(
-            &copy,
-            &mut authorized,
-            definition.clone(),
-            &prepared.graph.definition,
-            prepare::new_operation(None)?,
-        )
-        .await?;
-        changes = runner::dry_run(&copy, &stack.id).await?;
-    }
+    let changes = Box::pin(simulate(api, &authorized, &definition, &prepared)).await?;
+    let is_unchanged = prepared.is_unchanged && changes.is_empty();
 
     let change_set = ChangeSet {
         name: name.clone(),
@@ -84,7 +73,7 @@ pub(super) async fn create(api: &Api, request: StackRequest) -> Result<Value, Ap
         definition,
         role_arn: request.role_arn,
         client_token: prepare::new_operation(request.client_token)?.client_token,
-        failure: prepared.is_unchanged.then(|| NO_CHANGES.to_owned()),
+        failure: is_unchanged.then(|| NO_CHANGES.to_owned()),
         changes: storage::seal(api, &changes).await?,
     };
     api.command(replacement(&api.newest(), &key(&stack, name), &change_set)?)
@@ -98,6 +87,40 @@ pub(super) async fn create(api: &Api, request: StackRequest) -> Result<Value, Ap
         .take_if(|executed| executed == name);
     storage::save(api, &mut stack, &[]).await?;
     Ok(json!({"Id": change_set.id, "StackId": stack.id}))
+}
+
+/// Returns the changes that deploying the stored `definition` would make.
+async fn simulate(
+    api: &Api,
+    stack: &Stack,
+    definition: &str,
+    prepared: &Prepared,
+) -> Result<Vec<Value>, ApiError> {
+    let copy = api.dry_run().await?;
+    operation::begin(
+        &copy,
+        &mut stack.clone(),
+        definition.to_owned(),
+        &prepared.graph.definition,
+        prepare::new_operation(None)?,
+    )
+    .await?;
+    runner::dry_run(&copy, &stack.id).await
+}
+
+/// Returns whether an update would change nothing. An unchanged definition can still read a new value from an SSM parameter.
+pub(super) async fn is_empty_update(
+    api: &Api,
+    stack: &Stack,
+    prepared: &Prepared,
+) -> Result<bool, ApiError> {
+    match &stack.definition {
+        Some(definition) if prepared.is_unchanged => {
+            let changes = Box::pin(simulate(api, stack, definition, prepared)).await?;
+            Ok(changes.is_empty())
+        }
+        _ => Ok(false),
+    }
 }
 
 async fn stack_for(

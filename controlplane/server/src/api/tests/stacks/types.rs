@@ -1,7 +1,8 @@
 //! Changes and removes every property of every resource type, and generates the table in docs/reference/cloudformation.md.
 //!
 //! `types.yaml` has a minimal example of each type, and changes to it. A change must show in the type's `read` calls, and undoing it
-//! must restore them. A property that no change covers fails the test.
+//! must restore them. A property that no change covers fails the test. Spelling out the defaults must change nothing, and a new value
+//! for an unchangeable property must fail the update.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -11,7 +12,7 @@ use std::path::Path;
 use regex_lite::Regex;
 use roadstead_core::state::document::stack::{Stack, Status};
 use roadstead_proto::console::{PutSettingRequest, settings_rpc};
-use roadstead_stack::types::{self, ResourceType};
+use roadstead_stack::types::{self, Property, ResourceType, Update};
 use roadstead_wire::json::Value as Parsed;
 use serde_json::{Value, json};
 
@@ -52,6 +53,24 @@ fn outputs(stack: &Stack) -> BTreeMap<String, String> {
         .iter()
         .map(|output| (output.output_key.clone(), output.output_value.clone()))
         .collect()
+}
+
+fn logical_id(example: &Value) -> &str {
+    example["logicalId"].as_str().unwrap_or("Tested")
+}
+
+fn unchangeable(resource_type: &ResourceType) -> Vec<&'static str> {
+    let properties = resource_type.properties.iter();
+    properties
+        .filter(|property| property.update == Update::Unchangeable)
+        .map(|property| property.name)
+        .collect()
+}
+
+/// Returns the field at a path such as `DnsConfig.RoutingPolicy`, and adds it if it is missing.
+fn field<'a>(properties: &'a mut Value, path: &str) -> &'a mut Value {
+    path.split('.')
+        .fold(properties, |value, name| &mut value[name])
 }
 
 struct Tester {
@@ -100,17 +119,19 @@ impl Tester {
         properties: &Value,
     ) -> Result<(Stack, Value), String> {
         let lists = example["lists"].as_str().unwrap_or_default();
-        let mut outputs_of_template = json!({"Ref": {"Value": {"Ref": "Tested"}}});
+        let tested = logical_id(example);
+        let mut outputs_of_template = json!({"Ref": {"Value": {"Ref": tested}}});
         for name in resource_type
             .attributes()
             .filter(|name| !lists.split(' ').any(|list| list == *name))
         {
-            outputs_of_template[name] = json!({"Value": {"Fn::GetAtt": ["Tested", name]}});
+            outputs_of_template[name] = json!({"Value": {"Fn::GetAtt": [tested, name]}});
         }
 
-        let resource =
+        let mut resources = example["beside"].clone();
+        resources[tested] =
             json!({"Type": resource_type.name, "Properties": expand(properties, &self.shared)});
-        let template = json!({"Resources": {"Tested": resource}, "Outputs": outputs_of_template});
+        let template = json!({"Resources": resources, "Outputs": outputs_of_template});
         let stack = self
             .server
             .submit(request("t", &template))
@@ -132,6 +153,46 @@ impl Tester {
         Ok((stack, responses.into()))
     }
 
+    /// Adds the defaults to the deployed `base`, and removes them again. Neither update may touch the resource.
+    async fn spell_out_defaults(
+        &self,
+        resource_type: &ResourceType,
+        example: &Value,
+        base: &Value,
+    ) -> Result<(), String> {
+        let mut spelled = base.clone();
+        for (path, default) in resource_type.defaults().as_object().unwrap() {
+            let value = field(&mut spelled, path);
+            if value.is_null() {
+                value.clone_from(default);
+            }
+        }
+        if spelled == *base {
+            return Ok(());
+        }
+
+        for properties in [&spelled, base] {
+            let (stack, _) = self.observe(resource_type, example, properties).await?;
+            let request = json!({"StackName": stack.id});
+            let response = self
+                .server
+                .ok("cloudformation:DescribeStackEvents", request)
+                .await;
+            let is_touched = response["StackEvents"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .any(|event| {
+                    event["OperationId"] == stack.operation.id
+                        && event["LogicalResourceId"] == logical_id(example)
+                });
+            if is_touched {
+                return Err(format!("the defaults in {spelled} change the resource"));
+            }
+        }
+        Ok(())
+    }
+
     async fn test(
         &self,
         resource_type: &ResourceType,
@@ -150,16 +211,20 @@ impl Tester {
             changes
                 .iter()
                 .flat_map(|change| change.as_object().unwrap().keys())
-                .map(String::as_str),
+                .map(String::as_str)
+                .chain(unchangeable(resource_type)),
         );
         faults.extend(
             resource_type
-                .properties()
+                .property_names()
                 .filter(|name| !covered.contains(name))
                 .map(|name| format!("no change covers {name}")),
         );
 
         let (_, mut before) = self.observe(resource_type, example, &base).await?;
+        self.spell_out_defaults(resource_type, example, &base)
+            .await?;
+
         for change in &changes {
             let is_listed = |list: &BTreeSet<&str>| {
                 change
@@ -191,6 +256,15 @@ impl Tester {
             }
             before = after;
         }
+
+        for name in unchangeable(resource_type) {
+            let mut changed = base.clone();
+            *field(&mut changed, name) = "other".into();
+            let result = self.observe(resource_type, example, &changed).await;
+            if !result.is_err_and(|error| error.contains("cannot be changed")) {
+                faults.push(format!("a change of {name} is not rejected"));
+            }
+        }
         Ok(faults)
     }
 }
@@ -219,11 +293,14 @@ async fn test_types(part: usize, count: usize) {
     for name in examples["shared"]["Resources"].as_object().unwrap().keys() {
         template["Outputs"][name] = json!({"Value": {"Ref": name}});
     }
-    let shared = outputs(
+    let mut shared = outputs(
         &server
             .deploy("shared", &template, Status::CreateComplete)
             .await,
     );
+    for (name, template) in examples["staged"].as_object().unwrap() {
+        shared.insert(name.clone(), server.stage(template).await);
+    }
     let pattern = |name: &str| Regex::new(examples[name].as_str().unwrap()).unwrap();
     let tester = Tester {
         server,
@@ -239,9 +316,7 @@ async fn test_types(part: usize, count: usize) {
         .filter(|resource_type| resource_type.name.contains(&only))
     {
         let example = &examples["types"][resource_type.name];
-        if example.is_string() {
-            continue;
-        }
+        assert!(example.is_object(), "{} has no example", resource_type.name);
         let mut found = tester
             .test(resource_type, example)
             .await
@@ -280,9 +355,48 @@ async fn every_property_of_the_odd_types_changes_and_returns() {
     test_types(1, 2).await;
 }
 
+/// Returns one cell of the reference. A conditional property is marked with a dagger.
+fn cell(resource_type: &ResourceType, updates: &[Update]) -> String {
+    let defaults = resource_type.defaults();
+    let describe = |property: &Property| {
+        let mark = if property.update == Update::Conditional {
+            "†"
+        } else {
+            ""
+        };
+        match &defaults[property.name] {
+            Value::Null => format!("{}{mark}", property.name),
+            default => format!("{}{mark} `{default}`", property.name),
+        }
+    };
+    let listed = resource_type.properties.iter();
+    let mut names = Vec::from_iter(
+        listed
+            .filter(|property| updates.contains(&property.update))
+            .map(describe),
+    );
+
+    // The tags are not in the table of properties.
+    if updates.contains(&Update::Updatable) {
+        let is_listed = |name: &str| {
+            resource_type
+                .properties
+                .iter()
+                .any(|property| property.name == name)
+        };
+        let tags = resource_type
+            .property_names()
+            .filter(|name| !is_listed(name));
+        names.extend(tags.map(str::to_owned));
+    }
+    names.sort();
+    names.join(", ")
+}
+
 #[test]
 fn the_reference_lists_every_type() {
-    const HEADER: &str = "| Type | Properties that replace it | Other properties | Attributes |\n|---|---|---|---|\n";
+    const HEADER: &str =
+        "| Type | Replacing | Unchangeable | Updatable | Attributes |\n|---|---|---|---|---|\n";
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/cloudformation.md");
     let written = fs::read_to_string(&path).unwrap();
 
@@ -291,13 +405,13 @@ fn the_reference_lists_every_type() {
         BTreeMap::from_iter(types::all().map(|resource_type| (resource_type.name, resource_type)))
             .values()
     {
-        let fixed = BTreeSet::from_iter(resource_type.fixed.split_whitespace());
-        let others = &BTreeSet::from_iter(resource_type.properties()) - &fixed;
-        let [fixed, others, attributes] = [fixed, others, resource_type.attributes().collect()]
-            .map(|names| Vec::from_iter(names).join(", "));
+        let replacing = cell(resource_type, &[Update::Replacing, Update::Conditional]);
+        let unchangeable = cell(resource_type, &[Update::Unchangeable]);
+        let updatable = cell(resource_type, &[Update::Updatable]);
+        let attributes = Vec::from_iter(BTreeSet::from_iter(resource_type.attributes())).join(", ");
         writeln!(
             page,
-            "| `{}` | {fixed} | {others} | {attributes} |",
+            "| `{}` | {replacing} | {unchangeable} | {updatable} | {attributes} |",
             resource_type.name
         )
         .unwrap();

@@ -6,9 +6,10 @@
 #   unseen    properties that no call shows
 #   lasting   properties whose removal leaves a value in place, or sets the default explicitly
 #   lists     attributes that an output cannot show
+#   logicalId the resource's name in the template, if it matters
+#   beside    other resources of the template
 #
-# <Name> is the ID of a shared resource, or an attribute of the tested one. <Ref> is its ID. A string in place of an example says where
-# the type is tested instead.
+# <Name> is the ID of a shared resource, the URL of a staged template, or an attribute of the tested resource. <Ref> is its ID.
 
 # The fields that change with every write, and the generated parts of names.
 noise: "(Time|Date|Timestamp|[a-z]At|^Version|VersionId|VersionIdsToStages|Token|RequestId|CallerReference|^revision|^deployments|^events|ersionNumber|\
@@ -119,12 +120,73 @@ shared:
     Template: {Type: AWS::EC2::LaunchTemplate, Properties: {LaunchTemplateData: {ImageId: ami-1}}}
     Hosts: &hosts {Type: AWS::AutoScaling::AutoScalingGroup, Properties: {MinSize: 0, MaxSize: 1, LaunchConfigurationName: !Ref Launch, VPCZoneIdentifier: [!Ref Subnet]}}
     Hosts2: *hosts
+    ExpressDefinition:
+      Type: AWS::ECS::TaskDefinition
+      Properties: {NetworkMode: awsvpc, ContainerDefinitions: [{Name: Main, Image: "web:3", Memory: 64, PortMappings: [{Name: http, ContainerPort: 80}]}]}
+    Application: {Type: AWS::CodeDeploy::Application, Properties: {ComputePlatform: ECS}}
+    Application2: {Type: AWS::CodeDeploy::Application, Properties: {ComputePlatform: ECS}}
+    Blue: {Type: AWS::ElasticLoadBalancingV2::TargetGroup, Properties: {Name: blue, Port: 80, Protocol: HTTP, TargetType: ip, VpcId: !Ref Vpc}}
+    Green: {Type: AWS::ElasticLoadBalancingV2::TargetGroup, Properties: {Name: green, Port: 80, Protocol: HTTP, TargetType: ip, VpcId: !Ref Vpc}}
+    BlueListener:
+      Type: AWS::ElasticLoadBalancingV2::Listener
+      Properties: {LoadBalancerArn: !Ref Balancer2, Port: 445, Protocol: HTTP, DefaultActions: [{Type: forward, TargetGroupArn: !Ref Blue}]}
+    GreenListener:
+      Type: AWS::ElasticLoadBalancingV2::Listener
+      Properties: {LoadBalancerArn: !Ref Balancer2, Port: 446, Protocol: HTTP, DefaultActions: [{Type: forward, TargetGroupArn: !Ref Green}]}
+    BlueService:
+      Type: AWS::ECS::Service
+      DependsOn: BlueListener
+      Properties:
+        <<: *serviceProperties
+        ServiceName: blue
+        DeploymentController: {Type: CODE_DEPLOY}
+        LoadBalancers: [{TargetGroupArn: !Ref Blue, ContainerName: web, ContainerPort: 80}]
+    GreenService:
+      Type: AWS::ECS::Service
+      DependsOn: GreenListener
+      Properties:
+        <<: *serviceProperties
+        ServiceName: green
+        DeploymentController: {Type: CODE_DEPLOY}
+        LoadBalancers: [{TargetGroupArn: !Ref Green, ContainerName: web, ContainerPort: 80}]
+
+staged:
+  Child:
+    Parameters: &childParameters {Value: {Type: String, Default: a}}
+    Resources: {Copy: {Type: AWS::SSM::Parameter, Properties: {Name: /child, Type: String, Value: !Ref Value}}}
+  Child2:
+    Parameters: *childParameters
+    Resources: {Copy: {Type: AWS::SSM::Parameter, Properties: {Name: /child, Type: StringList, Value: !Ref Value}}}
 
 types:
-  AWS::CloudFormation::Stack: nested.rs
-  AWS::S3::Bucket: tests/e2e/stacks/lifecycle.py
-  AWS::S3::BucketPolicy: tests/e2e/stacks/lifecycle.py
-  Custom::ECRAutoDeleteImages: tests/e2e/stacks/patterns.py
+  AWS::CloudFormation::Stack:
+    base: {TemplateURL: <Child>}
+    changes: [{TemplateURL: <Child2>}, {Parameters: {Value: b}}, {TimeoutInMinutes: 5}, *tags]
+    unseen: TimeoutInMinutes
+    lists: "Outputs.*"
+    read: {"ssm:GetParameter": {Name: /child}, "ssm:ListTagsForResource": {ResourceType: Parameter, ResourceId: /child}}
+  AWS::S3::Bucket:
+    logicalId: StagingBucket
+    beside: &bootstrap {CdkBootstrapVersion: {Type: AWS::SSM::Parameter, Properties: {Type: String, Value: "1"}}}
+    base: {BucketName: first}
+    changes:
+      - {BucketName: second}
+      - AccessControl: Private
+        BucketEncryption: {ServerSideEncryptionConfiguration: [{ServerSideEncryptionByDefault: {SSEAlgorithm: AES256}}]}
+        PublicAccessBlockConfiguration: {BlockPublicAcls: true}
+        VersioningConfiguration: {Status: Enabled}
+        LifecycleConfiguration: {Rules: [{Status: Enabled, ExpirationInDays: 7}]}
+    unseen: BucketName AccessControl
+  AWS::S3::BucketPolicy:
+    logicalId: StagingBucketPolicy
+    beside: *bootstrap
+    base: {Bucket: first, PolicyDocument: *tls}
+    changes: [{Bucket: second, PolicyDocument: *tls}]
+    unseen: Bucket
+  Custom::ECRAutoDeleteImages:
+    base: {RepositoryName: first}
+    changes: [{RepositoryName: second, ServiceToken: a}]
+    unseen: RepositoryName
   Custom::VpcRestrictDefaultSG:
     base: {DefaultSecurityGroupId: <DefaultGroup>}
     changes: [{DefaultSecurityGroupId: <DefaultGroup2>, ServiceToken: a, Account: b}]
@@ -159,6 +221,10 @@ types:
       - {EnableDns64: true}
       - *tags
     read: {"ec2:DescribeSubnets": {}}
+  AWS::EC2::VPCPeeringConnection:
+    base: {VpcId: <Vpc>, PeerVpcId: <Vpc3>}
+    changes: [{VpcId: <Vpc3>, PeerVpcId: <Vpc2>, PeerOwnerId: "000000000000", PeerRegion: us-east-1}, *tags]
+    read: {"ec2:DescribeVpcPeeringConnections": {VpcPeeringConnectionId: [<Ref>]}}
   AWS::EC2::InternetGateway: {changes: [*tags], read: {"ec2:DescribeInternetGateways": {}}}
   AWS::EC2::EgressOnlyInternetGateway: {base: {VpcId: <Vpc2>}, changes: [{VpcId: <Vpc3>}, *tags], read: {"ec2:DescribeEgressOnlyInternetGateways": {}}}
   AWS::EC2::VPCGatewayAttachment:
@@ -315,6 +381,49 @@ types:
     lasting: AvailabilityZoneRebalancing
     unseen: ServiceConnectConfiguration ForceNewDeployment
     read: {"ecs:DescribeServices": {cluster: <Cluster2>, services: [<Name>], include: [TAGS]}}
+  AWS::ECS::ExpressGatewayService:
+    base: {InfrastructureRoleArn: <RoleArn>, PrimaryContainer: {Image: "web:1"}, ScalingTarget: {MinTaskCount: 0}}
+    changes:
+      - {PrimaryContainer: {Image: "web:2", Command: [serve], Environment: [{Name: A, Value: b}]}}
+      - {Cpu: "512", Memory: "1024"}
+      - {ExecutionRoleArn: <RoleArn>, TaskRoleArn: <RoleArn>}
+      - {HealthCheckPath: /health}
+      - {ScalingTarget: {MinTaskCount: 0, MaxTaskCount: 2, AutoScalingMetric: AVERAGE_MEMORY}}
+      - *tags
+      - {ServiceName: named, Cluster: <Cluster>, InfrastructureRoleArn: <RoleArn>, NetworkConfiguration: {Subnets: [<Subnet>, <Subnet2>]}}
+      - {PrimaryContainer: null, TaskDefinitionArn: <ExpressDefinition>}
+    lasting: ServiceName TaskDefinitionArn
+    read: {"ecs:DescribeExpressGatewayService": {serviceArn: <Ref>, include: [TAGS]}}
+  AWS::CodeDeploy::Application:
+    base: {ComputePlatform: ECS}
+    changes: [{ApplicationName: named, ComputePlatform: ECS}, *tags]
+    read:
+      codedeploy:GetApplication: {applicationName: <Ref>}
+      codedeploy:ListTagsForResource: {ResourceArn: "arn:aws:codedeploy:us-east-1:000000000000:application:<Ref>"}
+  AWS::CodeDeploy::DeploymentGroup:
+    base:
+      ApplicationName: <Application>
+      ServiceRoleArn: <RoleArn>
+      ECSServices: [{ClusterName: default, ServiceName: blue}]
+      LoadBalancerInfo: {TargetGroupPairInfoList: [{TargetGroups: &pair [{Name: blue}, {Name: green}], ProdTrafficRoute: {ListenerArns: [<BlueListener>]}}]}
+      BlueGreenDeploymentConfiguration:
+        DeploymentReadyOption: &continue {ActionOnTimeout: CONTINUE_DEPLOYMENT}
+        TerminateBlueInstancesOnDeploymentSuccess: {Action: TERMINATE, TerminationWaitTimeInMinutes: 0}
+    changes:
+      - {ApplicationName: <Application2>, DeploymentGroupName: named, ServiceRoleArn: <RoleArn>, ECSServices: [{ClusterName: default, ServiceName: green}]}
+      - LoadBalancerInfo: {TargetGroupPairInfoList: [{TargetGroups: *pair, ProdTrafficRoute: {ListenerArns: [<GreenListener>]}}]}
+      - BlueGreenDeploymentConfiguration:
+          DeploymentReadyOption: *continue
+          TerminateBlueInstancesOnDeploymentSuccess: {Action: TERMINATE, TerminationWaitTimeInMinutes: 5}
+      - DeploymentConfigName: CodeDeployDefault.ECSCanary10Percent5Minutes
+        DeploymentStyle: {DeploymentType: BLUE_GREEN, DeploymentOption: WITH_TRAFFIC_CONTROL}
+      - {AlarmConfiguration: {Enabled: false, Alarms: [{Name: errors}]}}
+      - {AutoRollbackConfiguration: {Enabled: true, Events: [DEPLOYMENT_FAILURE]}}
+      - {TriggerConfigurations: [{TriggerName: a, TriggerTargetArn: <Topic>, TriggerEvents: [DeploymentFailure]}]}
+      - *tags
+    read:
+      codedeploy:GetDeploymentGroup: {applicationName: <Application>, deploymentGroupName: <Ref>}
+      codedeploy:ListTagsForResource: {ResourceArn: "arn:aws:codedeploy:us-east-1:000000000000:deploymentgroup:<Application>/<Ref>"}
   AWS::ECR::Repository:
     changes:
       - {RepositoryName: named}
@@ -366,6 +475,7 @@ types:
       - {TargetGroupAttributes: [{Key: deregistration_delay.timeout_seconds, Value: 10}]}
       - {Targets: [{Id: 192.0.2.1, Port: 80}]}
       - *tags
+    lists: LoadBalancerArns
     read:
       <<: *elbTags
       elasticloadbalancing:DescribeTargetGroups: {TargetGroupArns: [<Ref>]}
@@ -417,6 +527,19 @@ types:
       - {Policies: [{PolicyName: a, PolicyDocument: *policy}]}
       - *tags
     read: {"iam:GetRole": {RoleName: <Ref>}, "iam:ListRolePolicies": {RoleName: <Ref>}, "iam:ListAttachedRolePolicies": {RoleName: <Ref>}}
+  AWS::IAM::User:
+    changes:
+      - {UserName: named}
+      - {Path: /team/}
+      - {PermissionsBoundary: <Policy>}
+      - {ManagedPolicyArns: [<Policy>]}
+      - {Policies: [{PolicyName: a, PolicyDocument: *policy}]}
+      - *tags
+    read:
+      iam:GetUser: &user {UserName: <Ref>}
+      iam:ListUserPolicies: *user
+      iam:ListAttachedUserPolicies: *user
+      iam:ListUserTags: *user
   AWS::IAM::Policy:
     base: {PolicyName: a, PolicyDocument: *policy, Roles: [<Role>]}
     changes: [{PolicyName: b}, {PolicyDocument: *policy2}, {Roles: [<Role2>]}, {Users: [alice]}]
@@ -435,7 +558,7 @@ types:
     read: {"iam:GetInstanceProfile": {InstanceProfileName: <Ref>}}
 
   AWS::Logs::LogGroup:
-    changes: [{LogGroupName: named}, {LogGroupClass: INFREQUENT_ACCESS}, {RetentionInDays: 7}, {KmsKeyId: <KeyArn>}, {DeletionProtectionEnabled: true}, *tags]
+    changes: [{LogGroupName: named, LogGroupClass: INFREQUENT_ACCESS}, {RetentionInDays: 7}, {KmsKeyId: <KeyArn>}, {DeletionProtectionEnabled: true}, *tags]
     read: {"logs:DescribeLogGroups": {}, "logs:ListTagsForResource": {resourceArn: <LogGroupArn>}}
   AWS::Logs::MetricFilter:
     base: {LogGroupName: <Logs>, FilterPattern: ERROR, MetricTransformations: [{MetricName: a, MetricNamespace: App, MetricValue: 1}]}
@@ -524,8 +647,7 @@ types:
       ssm:ListTagsForResource: {ResourceType: Parameter, ResourceId: <Ref>}
   AWS::KMS::Key:
     changes:
-      - {KeySpec: SYMMETRIC_DEFAULT, KeyUsage: ENCRYPT_DECRYPT, Origin: AWS_KMS, Description: a, PendingWindowInDays: 7}
-      - {Description: a}
+      - {Description: a, PendingWindowInDays: 7}
       - {Enabled: false}
       - {EnableKeyRotation: true, RotationPeriodInDays: 90}
       - *tags
@@ -549,6 +671,7 @@ types:
       - {NamespaceId: <Namespace2>, Type: HTTP, DnsConfig: null}
       - {Description: a}
       - {DnsConfig: {DnsRecords: [{Type: A, TTL: 20}]}}
+      - {NamespaceId: null, DnsConfig: {NamespaceId: <Namespace2>, DnsRecords: [{Type: A, TTL: 10}]}}
       - *tags
     read: {"servicediscovery:GetService": {Id: <Ref>}, "servicediscovery:ListTagsForResource": {ResourceARN: <Arn>}}
   AWS::Route53::HostedZone:
