@@ -225,6 +225,11 @@ impl<'a> Change<'a> {
         self.call(action, input).map(drop)
     }
 
+    /// Makes a call whose only field is the resource's ID.
+    pub(crate) fn send_id(&mut self, action: &'static str, field: &str) -> Progress {
+        self.send(action, json!({field: self.id}))
+    }
+
     /// Makes a call that removes something, which may have been removed already.
     pub(crate) fn remove(&mut self, action: &'static str, input: Value) -> Progress {
         tolerate(ErrorKind::NotFound, self.call(action, input)).map(drop)

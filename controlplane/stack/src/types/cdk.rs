@@ -24,10 +24,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         put: put_nested_stack,
         delete: |change| {
             change.wait = Some(Wait::NestedDeletion(change.id.clone()));
-            change.send(
-                "cloudformation:DeleteStack",
-                json!({"StackName": change.id}),
-            )
+            change.send_id("cloudformation:DeleteStack", "StackName")
         },
         ..BASE
     },
@@ -45,9 +42,9 @@ pub(super) const TYPES: &[ResourceType] = &[
             let region = &change.context.place.region;
             let domain = format!("{}.s3.{region}.amazonaws.com", change.id);
             change.set("RegionalDomainName", domain);
-            change.send("s3:CreateBucket", json!({"Bucket": change.id}))
+            change.send_id("s3:CreateBucket", "Bucket")
         },
-        delete: |change| change.send("s3:DeleteBucket", json!({"Bucket": change.id})),
+        delete: |change| change.send_id("s3:DeleteBucket", "Bucket"),
         ..BASE
     },
     ResourceType {
@@ -107,7 +104,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             sync_retention(change)
         },
         delete: |change| match change.text("RemovalPolicy").as_str() {
-            "destroy" => change.send("logs:DeleteLogGroup", json!({"logGroupName": change.id})),
+            "destroy" => change.send_id("logs:DeleteLogGroup", "logGroupName"),
             _ => Ok(()),
         },
         ..BASE

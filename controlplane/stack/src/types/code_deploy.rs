@@ -26,12 +26,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             }
             Ok(())
         },
-        delete: |change| {
-            change.send(
-                "codedeploy:DeleteApplication",
-                json!({"applicationName": change.id}),
-            )
-        },
+        delete: |change| change.send_id("codedeploy:DeleteApplication", "applicationName"),
         ..BASE
     },
     ResourceType {

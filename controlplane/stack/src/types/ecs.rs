@@ -27,7 +27,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         attributes: &["Arn"],
         tags: Some(TAGS_BY_ARN),
         put: put_cluster,
-        delete: |change| change.send("ecs:DeleteCluster", json!({"cluster": change.id})),
+        delete: |change| change.send_id("ecs:DeleteCluster", "cluster"),
         ..BASE
     },
     ResourceType {
@@ -40,12 +40,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             change.id = change.text("Cluster");
             change.send("ecs:PutClusterCapacityProviders", change.new.clone())
         },
-        delete: |change| {
-            change.send(
-                "ecs:PutClusterCapacityProviders",
-                json!({"cluster": change.id}),
-            )
-        },
+        delete: |change| change.send_id("ecs:PutClusterCapacityProviders", "cluster"),
         ..BASE
     },
     ResourceType {
@@ -56,12 +51,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         },
         tags: Some(TAGS_BY_ARN),
         put: put_capacity_provider,
-        delete: |change| {
-            change.send(
-                "ecs:DeleteCapacityProvider",
-                json!({"capacityProvider": change.id}),
-            )
-        },
+        delete: |change| change.send_id("ecs:DeleteCapacityProvider", "capacityProvider"),
         ..BASE
     },
     ResourceType {
@@ -73,12 +63,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         id_attribute: Some("TaskDefinitionArn"),
         tags: Some(TAGS_BY_ID),
         put: put_task_definition,
-        delete: |change| {
-            change.send(
-                "ecs:DeregisterTaskDefinition",
-                json!({"taskDefinition": change.id}),
-            )
-        },
+        delete: |change| change.send_id("ecs:DeregisterTaskDefinition", "taskDefinition"),
         ..BASE
     },
 ];

@@ -34,7 +34,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             ..TAGS
         }),
         put: put_file_system,
-        delete: |change| change.send(efs!("DeleteFileSystem"), json!({"FileSystemId": change.id})),
+        delete: |change| change.send_id(efs!("DeleteFileSystem"), "FileSystemId"),
         ..BASE
     },
     ResourceType {
@@ -56,12 +56,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             }
             Ok(())
         },
-        delete: |change| {
-            change.send(
-                efs!("DeleteMountTarget"),
-                json!({"MountTargetId": change.id}),
-            )
-        },
+        delete: |change| change.send_id(efs!("DeleteMountTarget"), "MountTargetId"),
         ..BASE
     },
     ResourceType {
@@ -80,12 +75,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             change.set("Arn", at(&created, "AccessPointArn"));
             Ok(())
         },
-        delete: |change| {
-            change.send(
-                efs!("DeleteAccessPoint"),
-                json!({"AccessPointId": change.id}),
-            )
-        },
+        delete: |change| change.send_id(efs!("DeleteAccessPoint"), "AccessPointId"),
         ..BASE
     },
 ];

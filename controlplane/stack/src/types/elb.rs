@@ -50,12 +50,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         id_attribute: Some("LoadBalancerArn"),
         tags: Some(TAGS),
         put: put_load_balancer,
-        delete: |change| {
-            change.send(
-                elb!("DeleteLoadBalancer"),
-                json!({"LoadBalancerArn": change.id}),
-            )
-        },
+        delete: |change| change.send_id(elb!("DeleteLoadBalancer"), "LoadBalancerArn"),
         ..BASE
     },
     ResourceType {
@@ -70,12 +65,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         id_attribute: Some("TargetGroupArn"),
         tags: Some(TAGS),
         put: put_target_group,
-        delete: |change| {
-            change.send(
-                elb!("DeleteTargetGroup"),
-                json!({"TargetGroupArn": change.id}),
-            )
-        },
+        delete: |change| change.send_id(elb!("DeleteTargetGroup"), "TargetGroupArn"),
         ..BASE
     },
     ResourceType {
@@ -87,7 +77,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         id_attribute: Some("ListenerArn"),
         tags: Some(TAGS),
         put: put_listener,
-        delete: |change| change.send(elb!("DeleteListener"), json!({"ListenerArn": change.id})),
+        delete: |change| change.send_id(elb!("DeleteListener"), "ListenerArn"),
         ..BASE
     },
     ResourceType {
@@ -99,7 +89,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         id_attribute: Some("RuleArn"),
         tags: Some(TAGS),
         put: put_rule,
-        delete: |change| change.send(elb!("DeleteRule"), json!({"RuleArn": change.id})),
+        delete: |change| change.send_id(elb!("DeleteRule"), "RuleArn"),
         ..BASE
     },
     ResourceType {

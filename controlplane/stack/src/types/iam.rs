@@ -129,7 +129,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         delete: |change| {
             change.new = json!({});
             sync_attachments(change)?;
-            change.send("iam:DeletePolicy", json!({"PolicyArn": change.id}))
+            change.send_id("iam:DeletePolicy", "PolicyArn")
         },
         ..BASE
     },
@@ -151,10 +151,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         delete: |change| {
             change.new = json!({});
             sync_profile_roles(change)?;
-            change.send(
-                "iam:DeleteInstanceProfile",
-                json!({"InstanceProfileName": change.id}),
-            )
+            change.send_id("iam:DeleteInstanceProfile", "InstanceProfileName")
         },
         ..BASE
     },

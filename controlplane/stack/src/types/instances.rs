@@ -38,8 +38,10 @@ pub(super) const TYPES: &[ResourceType] = &[
             change.send("autoscaling:CreateLaunchConfiguration", request)
         },
         delete: |change| {
-            let request = json!({"LaunchConfigurationName": change.id});
-            change.send("autoscaling:DeleteLaunchConfiguration", request)
+            change.send_id(
+                "autoscaling:DeleteLaunchConfiguration",
+                "LaunchConfigurationName",
+            )
         },
         ..BASE
     },
@@ -92,12 +94,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         attributes: &["LatestVersionNumber", "DefaultVersionNumber"],
         id_attribute: Some("LaunchTemplateId"),
         put: put_template,
-        delete: |change| {
-            change.send(
-                "ec2:DeleteLaunchTemplate",
-                json!({"LaunchTemplateId": change.id}),
-            )
-        },
+        delete: |change| change.send_id("ec2:DeleteLaunchTemplate", "LaunchTemplateId"),
         ..BASE
     },
 ];

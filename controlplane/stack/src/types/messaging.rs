@@ -26,7 +26,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             |change| json!({"ResourceArn": change.id}),
         )),
         put: put_topic,
-        delete: |change| change.send("sns:DeleteTopic", json!({"TopicArn": change.id})),
+        delete: |change| change.send_id("sns:DeleteTopic", "TopicArn"),
         ..BASE
     },
     ResourceType {
@@ -48,7 +48,7 @@ pub(super) const TYPES: &[ResourceType] = &[
                 "SubscriptionArn",
             )
         },
-        delete: |change| change.send("sns:Unsubscribe", json!({"SubscriptionArn": change.id})),
+        delete: |change| change.send_id("sns:Unsubscribe", "SubscriptionArn"),
         ..BASE
     },
     ResourceType {
@@ -82,7 +82,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         delete: |change| {
             change.new = json!({});
             remove_targets(change)?;
-            change.send("events:DeleteRule", json!({"Name": change.id}))
+            change.send_id("events:DeleteRule", "Name")
         },
         ..BASE
     },

@@ -31,7 +31,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             ..LOG_GROUP_TAGS
         }),
         put: put_log_group,
-        delete: |change| change.send("logs:DeleteLogGroup", json!({"logGroupName": change.id})),
+        delete: |change| change.send_id("logs:DeleteLogGroup", "logGroupName"),
         ..BASE
     },
     ResourceType {

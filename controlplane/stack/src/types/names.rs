@@ -35,7 +35,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             let create = cloud_map!("CreatePrivateDnsNamespace");
             put_namespace(change, create, cloud_map!("UpdatePrivateDnsNamespace"))
         },
-        delete: |change| change.send(cloud_map!("DeleteNamespace"), json!({"Id": change.id})),
+        delete: |change| change.send_id(cloud_map!("DeleteNamespace"), "Id"),
         ..BASE
     },
     ResourceType {
@@ -51,7 +51,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             let create = cloud_map!("CreateHttpNamespace");
             put_namespace(change, create, cloud_map!("UpdateHttpNamespace"))
         },
-        delete: |change| change.send(cloud_map!("DeleteNamespace"), json!({"Id": change.id})),
+        delete: |change| change.send_id(cloud_map!("DeleteNamespace"), "Id"),
         ..BASE
     },
     ResourceType {
@@ -65,7 +65,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         id_attribute: Some("Id"),
         tags: Some(CLOUD_MAP_TAGS),
         put: put_service,
-        delete: |change| change.send(cloud_map!("DeleteService"), json!({"Id": change.id})),
+        delete: |change| change.send_id(cloud_map!("DeleteService"), "Id"),
         ..BASE
     },
     ResourceType {
@@ -84,7 +84,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             form: Form::Pairs,
         }),
         put: put_zone,
-        delete: |change| change.send("route53:DeleteHostedZone", json!({"Id": change.id})),
+        delete: |change| change.send_id("route53:DeleteHostedZone", "Id"),
         ..BASE
     },
     ResourceType {
@@ -141,12 +141,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             }
             Ok(())
         },
-        delete: |change| {
-            change.send(
-                "acm:DeleteCertificate",
-                json!({"CertificateArn": change.id}),
-            )
-        },
+        delete: |change| change.send_id("acm:DeleteCertificate", "CertificateArn"),
         ..BASE
     },
 ];

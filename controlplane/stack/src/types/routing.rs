@@ -26,12 +26,7 @@ pub(super) const TYPES: &[ResourceType] = &[
                 "internetGateway.internetGatewayId",
             )
         },
-        delete: |change| {
-            change.send(
-                "ec2:DeleteInternetGateway",
-                json!({"InternetGatewayId": change.id}),
-            )
-        },
+        delete: |change| change.send_id("ec2:DeleteInternetGateway", "InternetGatewayId"),
         ..BASE
     },
     ResourceType {
@@ -44,8 +39,10 @@ pub(super) const TYPES: &[ResourceType] = &[
             create(change, "ec2:CreateEgressOnlyInternetGateway", id)
         },
         delete: |change| {
-            let request = json!({"EgressOnlyInternetGatewayId": change.id});
-            change.send("ec2:DeleteEgressOnlyInternetGateway", request)
+            change.send_id(
+                "ec2:DeleteEgressOnlyInternetGateway",
+                "EgressOnlyInternetGatewayId",
+            )
         },
         ..BASE
     },
@@ -69,7 +66,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         id_attribute: Some("RouteTableId"),
         tags: Some(EC2),
         put: |change| create(change, "ec2:CreateRouteTable", "routeTable.routeTableId"),
-        delete: |change| change.send("ec2:DeleteRouteTable", json!({"RouteTableId": change.id})),
+        delete: |change| change.send_id("ec2:DeleteRouteTable", "RouteTableId"),
         ..BASE
     },
     ResourceType {
@@ -102,12 +99,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             let response = change.call("ec2:ReplaceRouteTableAssociation", request)?;
             change.take_id(&response, "newAssociationId")
         },
-        delete: |change| {
-            change.send(
-                "ec2:DisassociateRouteTable",
-                json!({"AssociationId": change.id}),
-            )
-        },
+        delete: |change| change.send_id("ec2:DisassociateRouteTable", "AssociationId"),
         ..BASE
     },
     ResourceType {
@@ -140,7 +132,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         id_attribute: Some("NatGatewayId"),
         tags: Some(EC2),
         put: |change| create(change, "ec2:CreateNatGateway", "natGateway.natGatewayId"),
-        delete: |change| change.send("ec2:DeleteNatGateway", json!({"NatGatewayId": change.id})),
+        delete: |change| change.send_id("ec2:DeleteNatGateway", "NatGatewayId"),
         ..BASE
     },
     ResourceType {
@@ -149,7 +141,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         id_attribute: Some("Id"),
         tags: Some(EC2),
         put: |change| create(change, "ec2:CreateNetworkAcl", "networkAcl.networkAclId"),
-        delete: |change| change.send("ec2:DeleteNetworkAcl", json!({"NetworkAclId": change.id})),
+        delete: |change| change.send_id("ec2:DeleteNetworkAcl", "NetworkAclId"),
         ..BASE
     },
     ResourceType {

@@ -60,12 +60,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             let request = change.new.clone().with("ResourcePolicy", policy);
             change.send("secretsmanager:PutResourcePolicy", request)
         },
-        delete: |change| {
-            change.send(
-                "secretsmanager:DeleteResourcePolicy",
-                json!({"SecretId": change.id}),
-            )
-        },
+        delete: |change| change.send_id("secretsmanager:DeleteResourcePolicy", "SecretId"),
         ..BASE
     },
     ResourceType {
@@ -113,7 +108,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             let calls = ["kms:CreateAlias", "kms:UpdateAlias"];
             change.create_or_update(calls, change.new.clone()).map(drop)
         },
-        delete: |change| change.send("kms:DeleteAlias", json!({"AliasName": change.id})),
+        delete: |change| change.send_id("kms:DeleteAlias", "AliasName"),
         ..BASE
     },
 ];

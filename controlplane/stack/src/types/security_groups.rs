@@ -60,7 +60,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         id_attribute: Some("Id"),
         tags: Some(EC2),
         put: put_group,
-        delete: |change| change.send("ec2:DeleteSecurityGroup", json!({"GroupId": change.id})),
+        delete: |change| change.send_id("ec2:DeleteSecurityGroup", "GroupId"),
         ..BASE
     },
     ResourceType {

@@ -117,10 +117,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             change.wait = Some(Wait::ServiceDeletion {
                 service: change.id.clone(),
             });
-            change.send(
-                "ecs:DeleteExpressGatewayService",
-                json!({"serviceArn": change.id}),
-            )
+            change.send_id("ecs:DeleteExpressGatewayService", "serviceArn")
         },
         ..BASE
     },

@@ -30,7 +30,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         id_attribute: Some("VpcId"),
         tags: Some(EC2),
         put: put_vpc,
-        delete: |change| change.send("ec2:DeleteVpc", json!({"VpcId": change.id})),
+        delete: |change| change.send_id("ec2:DeleteVpc", "VpcId"),
         ..BASE
     },
     ResourceType {
@@ -49,12 +49,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             change.set("Ipv6CidrBlock", range);
             Ok(())
         },
-        delete: |change| {
-            change.send(
-                "ec2:DisassociateVpcCidrBlock",
-                json!({"AssociationId": change.id}),
-            )
-        },
+        delete: |change| change.send_id("ec2:DisassociateVpcCidrBlock", "AssociationId"),
         ..BASE
     },
     ResourceType {
@@ -74,7 +69,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         id_attribute: Some("SubnetId"),
         tags: Some(EC2),
         put: put_subnet,
-        delete: |change| change.send("ec2:DeleteSubnet", json!({"SubnetId": change.id})),
+        delete: |change| change.send_id("ec2:DeleteSubnet", "SubnetId"),
         ..BASE
     },
     ResourceType {
@@ -92,12 +87,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             }
             Ok(())
         },
-        delete: |change| {
-            change.send(
-                "ec2:DeleteVpcPeeringConnection",
-                json!({"VpcPeeringConnectionId": change.id}),
-            )
-        },
+        delete: |change| change.send_id("ec2:DeleteVpcPeeringConnection", "VpcPeeringConnectionId"),
         ..BASE
     },
     ResourceType {
