@@ -4,6 +4,7 @@
 //! server is a member. It is never rewritten to fit.
 
 use crate::Command;
+use crate::state::document::DocumentKind;
 use crate::state::release::{Progress, ReleaseChange};
 use crate::state::service::{DeploymentChange, Failure};
 use crate::state::settings::SettingChange;
@@ -39,6 +40,10 @@ fn addition_in_15(command: &Command) -> Option<&'static str> {
             .iter()
             .any(|group| group.cluster.is_some())
             .then_some("the cluster of an Auto Scaling group"),
+        // An older server finds a stack only under its plain name.
+        Command::ChangeDocument { id, .. } => {
+            (id.kind == DocumentKind::Stack && id.name.contains(':')).then_some("a new stack")
+        }
         Command::AdoptTask { .. } => Some("the adoption of a task"),
         Command::UpdateService { update, .. } => {
             let keeps_images = !update.rolls_back && !update.images.is_empty();

@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 
 use crate::definition::{Definition, Place, output_name};
 use crate::limits::{MAX_EVALUATION_DEPTH, MAX_EXPANDED_BYTES};
-use crate::resource::{Instance, Ownership, Resource};
+use crate::resource::{Instance, Ownership, Resource, load_balancers_of};
 use crate::template::Template;
 use crate::value::{Invalid, UNKNOWN, fields, has_unknown, invalid, items, text, weight};
 
@@ -385,6 +385,9 @@ impl<'a> Evaluator<'a> {
         let instance = instance.ok_or_else(|| invalid!("the resource {name} does not exist"))?;
         match attribute {
             None => Ok(instance.id.as_str().into()),
+            Some("LoadBalancerArns") if instance.ownership == Ownership::Managed => {
+                Ok(load_balancers_of(resources, instance))
+            }
             Some("Ipv6CidrBlocks")
                 if instance.type_name == "AWS::EC2::VPC"
                     && instance.ownership == Ownership::Managed =>

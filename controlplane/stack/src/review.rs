@@ -185,7 +185,7 @@ fn unbound(graph: &Graph) -> Vec<String> {
     }));
 
     if !lines.is_empty() {
-        let stack = &graph.place.stack_name;
+        let stack = &graph.place.path;
         lines.insert(
             0,
             "These resources must stay in AWS (other-services):".to_owned(),
@@ -332,7 +332,7 @@ fn unsupported_properties(graph: &Graph, node: &Node) -> Option<String> {
 
 fn missing_attributes(graph: &Graph) -> impl Iterator<Item = String> {
     graph.references.iter().filter_map(|(name, attribute)| {
-        let (node, stack) = (graph.node(name)?, &graph.place.stack_name);
+        let (node, stack) = (graph.node(name)?, &graph.place.path);
         match (graph.definition.bindings.get(name), attribute) {
             (Some(binding), None) if binding.value.is_empty() => {
                 Some(format!("The binding of {name} needs a value. Run `ctl stack bind {stack} {name} --ref VALUE`."))
@@ -350,7 +350,7 @@ fn missing_attributes(graph: &Graph) -> impl Iterator<Item = String> {
 }
 
 fn forbidden_change(graph: &Graph, node: &Node, deployed: Deployed<'_>) -> Option<String> {
-    let (name, stack) = (&node.logical_id, &graph.place.stack_name);
+    let (name, stack) = (&node.logical_id, &graph.place.path);
     let current = deployed.resources.get(name)?.current.as_ref()?;
 
     if current.type_name != node.type_name {

@@ -198,8 +198,7 @@ impl<'a> Reader<'a> {
     fn flag(&self) -> bool {
         match self.value {
             Value::Bool(flag) => return *flag,
-            Value::Text(text) if text.eq_ignore_ascii_case("true") => return true,
-            Value::Text(text) if text.eq_ignore_ascii_case("false") => return false,
+            Value::Text(text) if let Some(flag) = crate::yaml::boolean(text) => return flag,
             _ => self.misfit("true or false"),
         }
         false

@@ -43,7 +43,7 @@ impl Row {
             (Kind::Backup, _) => "Fix the cause, or change the destination with `ctl backup schedule`. The backup is retried within 5 minutes.".to_owned(),
             (Kind::Stack, _) => format!(
                 "Run `aws cloudformation describe-stack-events --stack-name {}`.",
-                self.name
+                self.id
             ),
             (Kind::Alarm, _) => format!("Run {}.", Step::DescribeAlarm(name())),
             (Kind::Certificate, _) => "Run `ctl certificate list`.".to_owned(),

@@ -61,7 +61,7 @@ impl Run {
 /// Checks that a stack can have these outputs from now on.
 ///
 /// # Errors
-/// Fails if an export's name is taken, or if another stack imports a value that would change.
+/// Fails if an export's name is taken in the stack's region, or if another stack imports a value that would change.
 pub fn check_exports(stack: &Stack, outputs: &[Output], stacks: &[Stack]) -> Result<(), Invalid> {
     let exports =
         |outputs: &[Output]| {
@@ -75,7 +75,10 @@ pub fn check_exports(stack: &Stack, outputs: &[Output], stacks: &[Stack]) -> Res
     if let Some((name, _)) = new.iter().find(|(name, _)| !names.insert(name)) {
         return Err(invalid!("Two outputs export the name {name}."));
     }
-    for other in stacks.iter().filter(|other| other.id != stack.id) {
+    for other in stacks
+        .iter()
+        .filter(|other| other.id != stack.id && other.region == stack.region)
+    {
         if let Some((name, _)) = exports(&other.outputs)
             .iter()
             .find(|(name, _)| names.contains(name))

@@ -131,7 +131,12 @@ fn from_itself(group: &str) -> Value {
 fn put_nested_stack(change: &mut Change<'_>) -> Progress {
     let parameters = fields(&change.new["Parameters"])
         .map(|(name, value)| json!({"ParameterKey": name, "ParameterValue": value}));
-    let request = json!({"Parameters": Vec::from_iter(parameters), "Capabilities": change.context.capabilities, "Tags": change.new["Tags"]});
+    let request = json!({
+        "Parameters": Vec::from_iter(parameters),
+        "Capabilities": change.context.capabilities,
+        "Tags": change.new["Tags"],
+        "LogicalResourceId": change.context.logical_id,
+    });
 
     if change.is_new() {
         change.name("StackName", 128);

@@ -72,7 +72,12 @@ pub(super) const TYPES: &[ResourceType] = &[
         attributes: &["Type", "Value", "Arn"],
         tags: Some(PARAMETER_TAGS),
         put: put_parameter,
-        delete: |change| change.send("ssm:DeleteParameter", json!({"Name": change.id})),
+        delete: |change| {
+            if is_bootstrap_version(&change.id) {
+                return Ok(());
+            }
+            change.send("ssm:DeleteParameter", json!({"Name": change.id}))
+        },
         ..BASE
     },
     ResourceType {
@@ -189,12 +194,19 @@ fn restore_previous_version(change: &mut Change<'_>, secret: &Value) -> Progress
     Ok(())
 }
 
+/// `cdk bootstrap` uses this name in every region, and all regions share their parameters. Each of its stacks therefore overwrites the
+/// parameter, and none deletes it.
+fn is_bootstrap_version(name: &str) -> bool {
+    name.starts_with("/cdk-bootstrap/") && name.ends_with("/version")
+}
+
 fn put_parameter(change: &mut Change<'_>) -> Progress {
     change.name("Name", 255);
     let mut request = change.new.except(&["Tags"]).with_default("Description", "");
 
     if change.is_new() {
-        change.send("ssm:PutParameter", request)?;
+        let is_shared = is_bootstrap_version(&change.id);
+        change.send("ssm:PutParameter", request.with("Overwrite", is_shared))?;
     } else if change.changed(&["Type", "Value", "Description", "Tier", "DataType"]) {
         // A pipeline may have written a newer value. The API needs one in every request.
         let response = change.call("ssm:GetParameters", json!({"Names": [change.id]}))?;

@@ -4,6 +4,7 @@ mod bindings;
 mod change_sets;
 mod nested;
 mod permissions;
+mod regions;
 mod rollbacks;
 mod secrets;
 mod types;
@@ -41,6 +42,18 @@ fn parameter(name: &str, value: impl Into<Value>) -> Value {
 /// A resource that only its own creation rejects.
 fn failing(after: &[&str]) -> Value {
     json!({"Type": "AWS::EC2::VPC", "DependsOn": after, "Properties": {"CidrBlock": "10.0.0.0/8"}})
+}
+
+#[tokio::test]
+async fn a_boolean_property_accepts_yes_and_no() {
+    let properties =
+        json!({"CidrBlock": "10.1.0.0/16", "EnableDnsSupport": "yes", "EnableDnsHostnames": "no"});
+    let template =
+        json!({"Resources": {"Vpc": {"Type": "AWS::EC2::VPC", "Properties": properties}}});
+    Server::start()
+        .await
+        .deploy("app", &template, Status::CreateComplete)
+        .await;
 }
 
 impl Server {

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::prepare::{self, Prepared, StackRequest};
-use super::{binding, describe, operation, runner, storage, validation};
+use super::{binding, describe, imports, operation, runner, storage, validation};
 use crate::api::Api;
 use crate::api::aws::Nothing;
 use crate::error::{ApiError, already_exists, fault, limit_exceeded};
@@ -218,8 +218,8 @@ pub(super) async fn execute(api: &Api, request: ChangeSetRequest) -> Result<Noth
 
     let definition = storage::definition(api, &stack, &change_set.definition).await?;
     let (imports, bindings) = (
-        prepare::importable(&state, &stack)?,
-        binding::of_stack(&state, &stack.name)?,
+        imports::values(&state, &stack, &|_| true)?,
+        binding::of_stack(&state, stack.path())?,
     );
     let is_current = definition
         .imports

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
+use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::document::stack::{OnFailure, Stack, StackEvent, Status};
-use roadstead_core::state::document::{DocumentKind, readable};
 use roadstead_core::{ClusterState, Timestamp};
 use roadstead_stack::definition::Definition;
 use serde::Deserialize;
@@ -31,10 +31,12 @@ pub(super) struct NamedStackRequest {
 
 /// Returns one page of the stacks that `is_wanted` selects, and the token of the next.
 fn page(
+    api: &Api,
     state: &ClusterState,
     token: Option<&str>,
     is_wanted: &dyn Fn(&Stack) -> bool,
 ) -> (Vec<Stack>, Option<String>) {
+    let is_wanted = |stack: &Stack| storage::is_listed(api, state, stack) && is_wanted(stack);
     let documents = state
         .documents_of(DocumentKind::Stack)
         .skip_while(|(name, _)| Some(*name) < token);
@@ -92,7 +94,7 @@ pub(super) fn add_definition(description: &mut Value, definition: &Definition) {
 pub(super) async fn stacks(api: &Api, request: NamedStackRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let (stacks, token) = match request.stack_name.as_str() {
-        "" => page(&state, request.next_token.as_deref(), &|stack| {
+        "" => page(api, &state, request.next_token.as_deref(), &|stack| {
             stack.status != Status::DeleteComplete
         }),
         name => (vec![storage::existing(&state, name)?], None),
@@ -130,6 +132,7 @@ pub(super) async fn summaries(api: &Api, request: ListStacksRequest) -> Result<V
     let filter = &request.stack_status_filter;
     let is_wanted = |stack: &Stack| filter.is_empty() || filter.contains(&stack.status.name());
     let (stacks, token) = page(
+        api,
         &*api.read().await?,
         request.next_token.as_deref(),
         &is_wanted,
@@ -255,7 +258,7 @@ pub(super) struct ListExportsRequest {}
 
 pub(super) async fn exports(api: &Api, _request: ListExportsRequest) -> Result<Value, ApiError> {
     let mut exports = Vec::new();
-    for stack in readable::<Stack>(&*api.read().await?) {
+    for stack in storage::listed(api).await? {
         let exported = stack
             .outputs
             .iter()
@@ -272,7 +275,7 @@ pub(super) struct ListImportsRequest {
 }
 
 pub(super) async fn imports(api: &Api, request: ListImportsRequest) -> Result<Value, ApiError> {
-    let mut stacks = readable::<Stack>(&*api.read().await?);
+    let mut stacks = storage::listed(api).await?;
     stacks.retain(|stack| stack.imports.contains(&request.export_name));
     if stacks.is_empty() {
         return Err(validation(format!(

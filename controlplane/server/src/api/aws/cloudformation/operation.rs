@@ -109,7 +109,7 @@ async fn deploy(api: &Api, mut stack: Stack, request: StackRequest) -> Result<Va
     }
 
     let prepared = Box::pin(prepare::definition(api, &stack, &request)).await?;
-    if prepared.is_unchanged {
+    if super::change_set::is_empty_update(api, &stack, &prepared).await? {
         let code = if api.context.stack.is_some() {
             NO_UPDATES
         } else {

@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use roadstead_core::state::document::DueTimes;
 use roadstead_core::state::document::stack::{Stack, Status};
+use roadstead_core::state::document::{self, DueTimes};
 use roadstead_core::{Rejection, Timestamp};
 use roadstead_stack::change::{Call, Failure};
 use roadstead_stack::limits::MAX_NESTED_RESOURCES;
@@ -56,13 +56,14 @@ pub(crate) fn job(api: &Api) -> Job<'_> {
     }
 }
 
+/// `name` is that of the stack's document.
 async fn take_turn(api: &Api, name: &str) -> Result<(), ApiError> {
     let (end, mut states, mut run) = (Instant::now() + TURN, api.node.watch(), None::<Run>);
 
     while Instant::now() < end {
         states.mark_unchanged();
         let Some(stack) =
-            lookup::stack(&api.newest(), name)?.filter(|stack| stack.status.is_active())
+            document::find::<Stack>(&api.newest(), name)?.filter(|stack| stack.status.is_active())
         else {
             break;
         };
@@ -269,7 +270,7 @@ async fn take(api: &Api, run: &Run, step: &Step) -> Result<Taken, ApiError> {
         staged = api.transaction().await?;
         audited.retain(|(_, error)| error.is_some());
     }
-    if lookup::stack(&staged.newest(), &run.stack.name)?.as_ref() != Some(&run.stack) {
+    if lookup::stack(&staged.newest(), &run.stack.id)?.as_ref() != Some(&run.stack) {
         return Ok(Taken::Overtaken);
     }
     match (store(&staged, &mut outcome).await, step) {
