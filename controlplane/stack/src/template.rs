@@ -2,7 +2,7 @@
 
 mod transform;
 
-use roadstead_wire::json::Value as Parsed;
+use roadstead_wire::json::{self, Value as Parsed};
 use roadstead_wire::yaml;
 use serde_json::{Map, Value};
 
@@ -33,7 +33,10 @@ impl Template {
             ));
         }
 
-        let mut template = Self(convert(yaml::parse_template(source).map_err(Invalid)?)?);
+        // A request names no format. YAML alone would not do, because libyaml rejects the surrogate pairs of JSON.
+        let source = source.trim_start_matches('\u{feff}');
+        let parsed = json::parse(source).or_else(|_| yaml::parse_template(source));
+        let mut template = Self(convert(parsed.map_err(Invalid)?)?);
         transform::expand(&mut template.0)?;
 
         check_fields(&template.0, SECTIONS)?;

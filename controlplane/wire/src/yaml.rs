@@ -1,21 +1,20 @@
 //! Parses YAML into the same `Value` type as JSON, with the anchors and merge keys that Compose files use.
 //!
 //! Numbers keep their source text. Scalars that are special only in YAML 1.1, such as `yes` and `22:22`, are strings.
-//! As in libyaml, which AWS's tools and Compose follow, indentation does not matter inside brackets and quotes. JSON is valid YAML.
 
 pub mod compose;
+mod events;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use granit_parser::{Event, Marker, Parser, ScalarStyle, Tag};
-
+use self::events::{Event, Node};
 use crate::json::{MAX_NESTING_DEPTH, Value};
 
 /// Maximum number of bytes that aliases may add. Without a limit, a small file could expand enormously.
 const MAX_REPEATED: usize = 8 << 20;
 /// The per-value overhead in bytes, in addition to its text.
 const VALUE: usize = 32;
-/// The handle of tags such as `!!str`.
+/// The prefix of tags such as `!!str`.
 const STANDARD_TAGS: &str = "tag:yaml.org,2002:";
 
 /// Parses a single-document file.
@@ -61,13 +60,13 @@ const FUNCTIONS: &str = "Ref Condition Fn::And Fn::Base64 Fn::Cidr Fn::Equals Fn
 
 impl Dialect {
     /// Returns the key of the mapping in which a value with this tag is wrapped.
-    fn tag_key(self, tag: &Tag) -> Option<&'static str> {
+    fn tag_key(self, tag: &str) -> Option<&'static str> {
         match self {
             Self::Standard => None,
             Self::Compose => compose::tag_key(tag),
-            Self::Template => FUNCTIONS.split(' ').find(|name| {
-                tag.handle() == "!" && name.trim_start_matches("Fn::") == tag.suffix()
-            }),
+            Self::Template => FUNCTIONS
+                .split(' ')
+                .find(|name| tag.strip_prefix('!') == Some(name.trim_start_matches("Fn::"))),
         }
     }
 }
@@ -77,16 +76,8 @@ fn parse_documents(text: &str, dialect: Dialect) -> Result<Vec<Value>, String> {
         dialect,
         ..Builder::default()
     };
-    for event in Parser::new_from_str(text) {
-        let (event, span) = event.map_err(|error| at(error.marker(), &error.info()))?;
-        builder.take(event).map_err(|what| at(&span.start, &what))?;
-    }
+    events::parse(text, |event| builder.take(event))?;
     Ok(builder.documents)
-}
-
-fn at(marker: &Marker, what: &str) -> String {
-    let (line, column) = (marker.line().max(1), marker.col() + 1);
-    format!("line {line}, column {column}: {what}")
 }
 
 /// A sequence or mapping that is still being parsed.
@@ -101,68 +92,56 @@ struct Builder {
     dialect: Dialect,
     documents: Vec<Value>,
     /// The outermost first, each with its anchor and its tag.
-    open: Vec<(usize, Option<&'static str>, Open)>,
-    anchors: BTreeMap<usize, Value>,
+    open: Vec<(Option<String>, Option<&'static str>, Open)>,
+    anchors: BTreeMap<String, Value>,
     repeated: usize,
 }
 
 impl Builder {
-    fn take(&mut self, event: Event<'_>) -> Result<(), String> {
+    fn take(&mut self, event: Event) -> Result<(), String> {
         match event {
             Event::Scalar {
-                value: text,
-                style,
-                anchor_id,
-                tag,
-                ..
+                text,
+                is_plain,
+                node,
             } => {
-                let value = match self.dialect {
-                    Dialect::Standard => scalar(&text, style, tag.as_deref())?,
-                    Dialect::Compose => compose::scalar(&text, style, tag.as_deref())?,
-                    Dialect::Template => {
-                        match tag.as_deref().and_then(|tag| self.dialect.tag_key(tag)) {
-                            None => scalar(&text, style, tag.as_deref())?,
-                            key => compose::wrap(key, Value::Text(text.into_owned())),
-                        }
-                    }
+                let tag = node.tag.as_deref();
+                let value = match (self.dialect, tag.and_then(|tag| self.dialect.tag_key(tag))) {
+                    (Dialect::Compose, _) => compose::scalar(&text, is_plain, tag)?,
+                    (_, None) => scalar(&text, is_plain, tag)?,
+                    (_, key) => compose::wrap(key, Value::Text(text)),
                 };
-                self.add(anchor_id, value)
+                self.add(node.anchor, value)
             }
-            Event::SequenceStart { anchor_id, tag, .. } => {
-                self.begin(anchor_id, tag.as_deref(), Open::List(Vec::new()))
+            Event::SequenceStart(node) => self.begin(node, Open::List(Vec::new())),
+            Event::MappingStart(node) => self.begin(node, Open::Members(Vec::new(), None)),
+            Event::End => {
+                let (anchor, tag, open) = self.open.pop().expect("each end has a start");
+                let value = match open {
+                    Open::List(values) => Value::List(values),
+                    Open::Members(members, _) => Value::Members(merged(members)?),
+                };
+                self.add(anchor, compose::wrap(tag, value))
             }
-            Event::MappingStart { anchor_id, tag, .. } => {
-                self.begin(anchor_id, tag.as_deref(), Open::Members(Vec::new(), None))
-            }
-            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => match self.open.pop() {
-                Some((anchor, tag, Open::List(values))) => {
-                    self.add(anchor, compose::wrap(tag, Value::List(values)))
-                }
-                Some((anchor, tag, Open::Members(members, _))) => {
-                    self.add(anchor, compose::wrap(tag, Value::Members(merged(members)?)))
-                }
-                None => Ok(()),
-            },
-            Event::Alias { anchor_id, .. } => {
-                let value = self.anchors.get(&anchor_id);
-                let value = value.ok_or("this alias refers to a value that contains it")?;
+            Event::Alias(name) => {
+                let value = self.anchors.get(&name);
+                let value =
+                    value.ok_or_else(|| format!("no earlier value has the anchor &{name:.100}"))?;
                 self.repeated += weight(value);
                 if self.repeated > MAX_REPEATED {
                     return Err("its aliases expand to more than 8 MiB".to_owned());
                 }
                 let value = value.clone();
-                self.add(0, value)
+                self.add(None, value)
             }
-            // The starts and ends of the stream and of its documents.
-            _ => Ok(()),
         }
     }
 
-    fn begin(&mut self, anchor: usize, tag: Option<&Tag>, open: Open) -> Result<(), String> {
-        let key = tag.and_then(|tag| self.dialect.tag_key(tag));
+    fn begin(&mut self, Node { anchor, tag }: Node, open: Open) -> Result<(), String> {
+        let key = tag.as_deref().and_then(|tag| self.dialect.tag_key(tag));
         if let Some(tag) = tag
             && key.is_none()
-            && tag.handle() != STANDARD_TAGS
+            && !tag.starts_with(STANDARD_TAGS)
         {
             return Err(format!("the tag {tag} is not supported"));
         }
@@ -175,9 +154,8 @@ impl Builder {
         Ok(())
     }
 
-    /// Anchors count from 1.
-    fn add(&mut self, anchor: usize, value: Value) -> Result<(), String> {
-        if anchor > 0 {
+    fn add(&mut self, anchor: Option<String>, value: Value) -> Result<(), String> {
+        if let Some(anchor) = anchor {
             self.repeated += weight(&value);
             self.anchors.insert(anchor, value.clone());
         }
@@ -205,14 +183,14 @@ impl Builder {
 }
 
 /// Resolves a scalar with the YAML 1.2 core schema. Only plain scalars can have a non-string type.
-fn scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, String> {
+fn scalar(text: &str, is_plain: bool, tag: Option<&str>) -> Result<Value, String> {
     let is_text = match tag {
-        Some(tag) if tag.handle() == STANDARD_TAGS => tag.suffix() == "str",
-        Some(tag) if tag.handle().is_empty() && tag.suffix() == "!" => true,
+        Some(tag) if let Some(name) = tag.strip_prefix(STANDARD_TAGS) => name == "str",
+        Some("!") => true,
         Some(tag) => return Err(format!("the tag {tag} is not supported")),
         None => false,
     };
-    if is_text || !style.is_plain() {
+    if is_text || !is_plain {
         return Ok(Value::Text(text.to_owned()));
     }
     Ok(match text {
@@ -282,13 +260,18 @@ mod tests {
     }
 
     #[test]
-    fn indentation_does_not_matter_inside_brackets_and_quotes() {
+    fn forms_that_only_libyaml_accepts_have_the_value_of_their_strict_form() {
         let script = "script: |\n  [ it's\n      \"a\"#b\n";
         for (relaxed, strict) in [
             ("[\n  \"a\", # it's\nb\n]", "[a, b]"),
             ("[\n      a,\n      b\n  ]", "[a, b]"),
             ("{a: b,\nc: d}", "{a: b, c: d}"),
-            ("\"a\nb\"", "a b"),
+            ("{a: b,\n\tc: d}", "{a: b, c: d}"),
+            ("\"a\nb\"#c", "a b"),
+            (
+                "[wget, -O, -, http://a:80/b]",
+                "[wget, '-O', '-', 'http://a:80/b']",
+            ),
         ] {
             let file = |value: &str| format!("{script}web:\n  test: {value}\n");
             let expected = parse(&file(strict)).unwrap();
@@ -300,7 +283,7 @@ mod tests {
 
     #[test]
     fn json_is_read_as_yaml() {
-        let text = "\u{feff}{\r\n\t\"a\":\t1.10,\r\n\t\"b\":[\r\n\t\t\"\\/\\ud83d\\ude00\",\r\n\t\ttrue\r\n\t],\"c\" :null\r\n}";
+        let text = "\u{feff}{\r\n\t\"a\":\t1.10,\r\n\t\"b\":[\r\n\t\t\"\\/😀\",\r\n\t\ttrue\r\n\t],\"c\" :null\r\n}";
         let expected = json::parse(r#"{"a": 1.10, "b": ["/😀", true], "c": null}"#).unwrap();
         assert_eq!(parse_template(text).unwrap(), expected);
     }

@@ -227,7 +227,7 @@ fn changed_settings(change: &Change<'_>, live: &Value) -> Value {
             "" => {}
             "FARGATE" => {
                 request["CapacityProviderStrategy"] =
-                    json!([{"CapacityProvider": "FARGATE", "Weight": 1}])
+                    json!([{"CapacityProvider": "FARGATE", "Weight": 1}]);
             }
             _ => request["CapacityProviderStrategy"] = json!([]),
         }

@@ -1,7 +1,5 @@
 //! Compose's YAML dialect: several documents, merge tags, and more number formats.
 
-use granit_parser::{ScalarStyle, Tag};
-
 use super::{Dialect, parse_documents};
 use crate::json::Value;
 
@@ -69,10 +67,10 @@ pub fn number(text: &str) -> Option<Number> {
     float.is_finite().then_some(Number::Float(float))
 }
 
-pub(super) fn tag_key(tag: &Tag) -> Option<&'static str> {
-    match (tag.handle(), tag.suffix()) {
-        ("!", "reset") => Some(RESET),
-        ("!", "override") => Some(OVERRIDE),
+pub(super) fn tag_key(tag: &str) -> Option<&'static str> {
+    match tag {
+        "!reset" => Some(RESET),
+        "!override" => Some(OVERRIDE),
         _ => None,
     }
 }
@@ -84,13 +82,13 @@ pub(super) fn wrap(tag_key: Option<&str>, value: Value) -> Value {
     }
 }
 
-pub(super) fn scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, String> {
+pub(super) fn scalar(text: &str, is_plain: bool, tag: Option<&str>) -> Result<Value, String> {
     let key = tag.and_then(tag_key);
     let tag = tag.filter(|_| key.is_none());
-    let value = if tag.is_none() && style.is_plain() && number(text).is_some() {
+    let value = if tag.is_none() && is_plain && number(text).is_some() {
         Value::Number(text.to_owned())
     } else {
-        super::scalar(text, style, tag)?
+        super::scalar(text, is_plain, tag)?
     };
     Ok(wrap(key, value))
 }

@@ -166,7 +166,7 @@ pub(crate) fn for_cluster(
             format!("There is no namespace {text}."),
         )),
         None => {
-            let new = new_resource(Kind::HttpNamespace, text.to_owned(), Vec::new())?;
+            let new = new_resource(Kind::HttpNamespace, text.to_owned(), &Tags::default())?;
             Ok((
                 arn(state, &new.id),
                 Some(document::replacement(state, &new.id, &new)?),

@@ -218,7 +218,7 @@ async fn a_rollback_keeps_the_count_and_restores_a_pipelines_revision() {
         let mut states = server.api.node.watch();
         let deployed = states.wait_for(|state| {
             let mut services = state.services.values();
-            services.any(|service| service.spec.task_definition.revision == revision)
+            services.any(|service| service.spec.task_definition.revision.get() == revision)
         });
         let state = tokio::time::timeout(TIMEOUT, deployed)
             .await
