@@ -3,7 +3,7 @@
 //! That is until the old tasks have stopped, and until tasks without health checks have run for 40 s. The user need not wait for either,
 //! but a bad revision must not stay.
 
-use super::crashes;
+use super::{crashes, waits};
 use crate::fitness::{PROBATION, healthy_by_time};
 use crate::state::release::Status;
 use crate::state::service::{Deployment, Failure, RolloutState, Service, ServiceStatus};
@@ -27,8 +27,15 @@ pub(crate) fn source<'a>(state: &ClusterState, service: &'a Service) -> Option<&
 }
 
 /// Returns the completed deployment, if errors and alarms still fail it.
-pub(crate) fn retiring<'a>(state: &ClusterState, service: &'a Service) -> Option<&'a Deployment> {
-    (service.is_retiring() && source(state, service).is_some()).then(|| service.primary())
+///
+/// An old task that never stops must not prolong that: the release no longer waits for it, and applies its final steps.
+pub(crate) fn retiring<'a>(
+    state: &ClusterState,
+    service: &'a Service,
+    now: Timestamp,
+) -> Option<&'a Deployment> {
+    let is_watched = service.is_retiring() && !waits::is_retirement_overdue(state, service, now);
+    (is_watched && source(state, service).is_some()).then(|| service.primary())
 }
 
 /// Returns whether `failure` puts the completed deployment back in progress, where it fails as usual.
@@ -40,7 +47,7 @@ pub(crate) fn is_ended_by(
 ) -> bool {
     match failure {
         Failure::Crashes => has_failed(state, service, now),
-        Failure::Alarm(_) | Failure::Worse(_) => retiring(state, service).is_some(),
+        Failure::Alarm(_) | Failure::Worse(_) => retiring(state, service, now).is_some(),
         Failure::CircuitBreaker
         | Failure::Stopped
         | Failure::HookFailed(_)
@@ -82,7 +89,7 @@ pub(crate) fn has_failed(state: &ClusterState, service: &Service, now: Timestamp
         .is_some_and(|first| first.at.since(primary.updated_at) < PROBATION);
     let is_unproven =
         began_early && crashes.iter().all(is_early) && !has_passed(state, service, now);
-    crashes::is_loop(&crashes) && (service.is_retiring() || is_unproven)
+    crashes::is_loop(&crashes) && (retiring(state, service, now).is_some() || is_unproven)
 }
 
 fn has_passed(state: &ClusterState, service: &Service, now: Timestamp) -> bool {

@@ -99,7 +99,7 @@ pub(super) fn hold(
     now: Timestamp,
 ) -> Option<Wait> {
     if service.is_retiring() {
-        let is_in_doubt = probation::retiring(state, service).is_some()
+        let is_in_doubt = probation::retiring(state, service, now).is_some()
             && outcome(state, service, evidence, now) != Outcome::Passing;
         return is_in_doubt
             .then_some(Wait::Errors)

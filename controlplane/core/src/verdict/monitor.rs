@@ -69,7 +69,7 @@ pub fn monitor(
         return commands;
     }
     let in_progress = service.deployment_in_progress();
-    let Some(deployment) = in_progress.or_else(|| probation::retiring(state, service)) else {
+    let Some(deployment) = in_progress.or_else(|| probation::retiring(state, service, now)) else {
         return commands;
     };
 

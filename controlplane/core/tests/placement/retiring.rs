@@ -364,3 +364,17 @@ fn an_alarm_rolls_back_until_the_old_tasks_have_stopped() {
         assert_eq!(fleet.wanted("web").len(), 2);
     }
 }
+
+#[test]
+fn an_old_task_that_never_stops_does_not_prolong_the_watch() {
+    let mut fleet = serving();
+    replace_slowly(&mut fleet);
+    fleet.run_for(601);
+    assert!(web(&fleet).is_retiring());
+
+    raise_alarm(&mut fleet);
+    assert_eq!(
+        (of_revision(&fleet, 1).len(), of_revision(&fleet, 2).len()),
+        (0, 2)
+    );
+}
