@@ -193,13 +193,8 @@ impl ClusterState {
             self.releases.remove(&id);
         }
 
-        // A migration or a removal need only be compatible with the previous release, and not with the one before it.
         let mut events = vec![Event::ReleaseChanged(id.clone())];
-        if release
-            .steps
-            .iter()
-            .any(|step| step.kind == Kind::Job || step.is_final)
-        {
+        if release.may_break_older_versions() {
             for service in release.services.keys().map(|name| id.service(name)) {
                 if let Some(found) = self.services.get(&service) {
                     events.extend(self.stop_retiring_tasks(

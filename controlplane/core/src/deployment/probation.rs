@@ -5,6 +5,7 @@
 
 use super::{crashes, waits};
 use crate::fitness::{PROBATION, healthy_by_time};
+use crate::state::document::project;
 use crate::state::release::Status;
 use crate::state::service::{Deployment, Failure, RolloutState, Service, ServiceStatus};
 use crate::state::task::Task;
@@ -13,17 +14,27 @@ use crate::{ClusterState, Timestamp};
 /// Returns the deployment to which a completed one would return.
 pub(crate) fn source<'a>(state: &ClusterState, service: &'a Service) -> Option<&'a Deployment> {
     let primary = service.primary();
-    // The user may have revoked the earlier value of a secret by now. Such a release succeeds only after its probation.
-    let is_final = state
-        .release_of_primary(service)
-        .is_some_and(|release| release.status == Status::Succeeded && release.replaces_a_secret());
     let may_return = state.settings.has_safe_defaults
         && service.spec.has_safe_defaults()
         && service.status == ServiceStatus::Active
         && primary.rollout_state == RolloutState::Completed
-        && !(primary.rolls_back || is_final);
+        && !(primary.rolls_back || is_final(state, service));
     let source = service.find_deployment(primary.source.filter(|_| may_return)?)?;
     (source.rollout_state == RolloutState::Completed).then_some(source)
+}
+
+/// Returns whether the previous revision may no longer work.
+fn is_final(state: &ClusterState, service: &Service) -> bool {
+    if let Some(release) = state.release_of_primary(service) {
+        // The user may have revoked the earlier value of a secret by now. Such a release succeeds only after its probation.
+        return release.status == Status::Succeeded && release.replaces_a_secret();
+    }
+    project::owner(service).is_some_and(|project| {
+        let releases = state.releases_of(&service.id.cluster, project);
+        releases.iter().any(|release| {
+            release.created_at > service.primary().created_at && release.may_break_older_versions()
+        })
+    })
 }
 
 /// Returns the completed deployment, if errors and alarms still fail it.

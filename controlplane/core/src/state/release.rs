@@ -200,6 +200,12 @@ impl Release {
         secrets.any(|secret| secret.before.is_some())
     }
 
+    /// Returns whether it has a migration or a removal. Those need only be compatible with the previous release, and not with the one before it.
+    pub(crate) fn may_break_older_versions(&self) -> bool {
+        let mut steps = self.steps.iter();
+        steps.any(|step| step.kind == Kind::Job || step.is_final)
+    }
+
     #[must_use]
     pub fn new(id: ReleaseId, author: Author, at: Timestamp) -> Self {
         Self {

@@ -1,11 +1,13 @@
 //! A release succeeds while its old tasks are still stopping, and only the steps that could harm them wait.
 
-use roadstead_core::ClusterState;
 use roadstead_core::state::release::Status;
+use roadstead_core::state::service::{DeploymentChange, Failure};
+use roadstead_core::{ClusterState, Command};
 use roadstead_proto::console::ReleasePlan;
 use serde_json::json;
 
 use super::fixture::{File, Fixture, tag};
+use crate::{clock, id};
 
 /// The old task of `web` keeps stopping until the test lets it go.
 async fn retiring() -> Fixture {
@@ -82,4 +84,42 @@ async fn a_release_that_replaces_a_secret_waits_for_the_tasks_with_the_earlier_v
 
     fixture.holds_slow_tasks.set(false);
     fixture.finish(&plan, "SUCCEEDED").await;
+}
+
+/// Sends the monitor's command for an alarm of the retiring service, and returns whether it is accepted.
+async fn fail_late(fixture: &Fixture) -> bool {
+    let state = fixture.server.api.newest();
+    let mut services = state.services.values();
+    let web = services.find(|service| service.is_retiring()).unwrap();
+    let command = Command::ChangeDeployment {
+        service: web.id.clone(),
+        deployment: web.primary().id,
+        change: DeploymentChange::Fail {
+            failure: Failure::Alarm("errors".to_owned()),
+            rollback: Some(id::deployment()),
+        },
+        at: clock::now(),
+    };
+    fixture.server.api.write(command).await.is_ok()
+}
+
+#[tokio::test]
+async fn a_late_alarm_rolls_a_successful_release_back() {
+    let fixture = retiring().await;
+    assert!(fail_late(&fixture).await);
+
+    fixture.holds_slow_tasks.set(false);
+    let is_undone = |state: &ClusterState| {
+        state.releases.values().next_back().unwrap().status == Status::RolledBack
+    };
+    fixture.until(is_undone).await;
+    assert_eq!(fixture.services(), "cache=cache:1 web=app:lingering");
+}
+
+#[tokio::test]
+async fn a_late_alarm_does_not_return_to_the_version_before_the_next_migration() {
+    let fixture = retiring().await;
+    let file = File::new("web=app:2 cache=cache:1").job("app:3");
+    fixture.submit(file).await.unwrap();
+    assert!(!fail_late(&fixture).await);
 }
