@@ -131,8 +131,7 @@ impl Session {
 
     /// Runs one session to its end.
     async fn once(&mut self, backoff: &mut Backoff) -> Result<(), SessionError> {
-        let channel = self.control_plane.connect().await?;
-        let server = self.control_plane.preferred();
+        let (channel, server) = self.control_plane.connect_with_endpoint().await?;
         let (send, receive) = mpsc::channel(QUEUE);
         let mut reports = self.network.as_ref().map(|network| network.views.reports());
         let network = reports

@@ -113,6 +113,14 @@ impl ControlPlane {
     /// # Errors
     /// Fails when no server accepts a connection.
     pub async fn connect(&self) -> Result<Channel, ConnectError> {
+        Ok(self.connect_with_endpoint().await?.0)
+    }
+
+    /// Like [`Self::connect`], and also returns the server that has accepted. Another caller may already prefer a different one.
+    ///
+    /// # Errors
+    /// Fails when no server accepts a connection.
+    pub async fn connect_with_endpoint(&self) -> Result<(Channel, Endpoint), ConnectError> {
         let (preferred, mut others) = {
             let known = self.known.lock();
             (known.preferred.clone(), known.endpoints.clone())
@@ -127,7 +135,7 @@ impl ControlPlane {
                     if known.preferred == preferred {
                         known.preferred = endpoint.clone();
                     }
-                    return Ok(channel);
+                    return Ok((channel, endpoint.clone()));
                 }
                 Err(error) => failure = Some(error),
             }
@@ -239,6 +247,8 @@ pub fn not_leader(leader: Option<&Endpoint>) -> Status {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt as _;
+
     use super::*;
 
     fn endpoint(name: &str) -> Endpoint {
@@ -288,6 +298,23 @@ mod tests {
         broken.set_source(std::sync::Arc::new(std::io::Error::other("reset")));
         assert!(!is_safe_to_retry(&broken));
         assert!(!is_safe_to_retry(&Status::deadline_exceeded("too late")));
+    }
+
+    #[tokio::test]
+    async fn a_connection_does_not_replace_a_server_that_was_learned_meanwhile() {
+        let directory = tempfile::tempdir().unwrap();
+        let [lost, follower, leader] =
+            ["lost", "follower", "leader"].map(|name| Endpoint::Unix(directory.path().join(name)));
+        let _listener = tokio::net::UnixListener::bind(follower.socket().unwrap()).unwrap();
+        let servers = ControlPlane::new(vec![lost, follower.clone()]);
+
+        // The runtime has not reported the socket as writable yet, so the first poll cannot finish.
+        let mut connecting = Box::pin(servers.connect_with_endpoint());
+        assert!(connecting.as_mut().now_or_never().is_none());
+        servers.learn(&not_leader(Some(&leader)));
+
+        let (_channel, server) = connecting.await.unwrap();
+        assert_eq!((server, servers.preferred()), (follower, leader));
     }
 
     #[tokio::test]
