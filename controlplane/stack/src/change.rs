@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use crate::definition::Place;
 use crate::limits::MAX_CALLS;
 use crate::resource::{Instance, Resource, Wait};
-use crate::value::{at, is_same, items, text};
+use crate::value::{at, flag, is_same, items, text};
 pub(crate) use dynamic::reads_parameters;
 pub(crate) use request::{Fields, filter, json_text};
 
@@ -395,10 +395,11 @@ fn value_of<'a>(properties: &'a Value, defaults: &'a Value, property: &str) -> &
 
 /// Compares the values that a property has in effect.
 pub(crate) fn differs(old: &Value, new: &Value, defaults: &Value, property: &str) -> bool {
-    !is_same(
-        value_of(old, defaults, property),
-        value_of(new, defaults, property),
-    )
+    let [old, new] = [old, new].map(|properties| value_of(properties, defaults, property));
+    if defaults[property].is_boolean() {
+        return flag(old) != flag(new);
+    }
+    !is_same(old, new)
 }
 
 /// Returns the distinct items of `list` that `other` lacks.

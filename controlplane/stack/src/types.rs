@@ -206,3 +206,23 @@ pub(crate) fn is_same_resource(left: &Instance, right: &Instance) -> bool {
     (&left.type_name, &left.id) == (&right.type_name, &right.id)
         && find(&left.type_name).is_none_or(|found| !found.scope.iter().any(differs_in))
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    #[test]
+    fn another_spelling_of_a_boolean_replaces_nothing() {
+        let file_system = super::find("AWS::EFS::FileSystem").unwrap();
+        for (old, new, is_replaced) in [
+            (json!(null), "False", false),
+            (json!(false), "no", false),
+            (json!(true), "yes", false),
+            (json!(null), "yes", true),
+        ] {
+            let (old, new) = (json!({"Encrypted": old}), json!({"Encrypted": new}));
+            let replacing = file_system.replacing(&old, &new);
+            assert_eq!(!replacing.is_empty(), is_replaced, "{old} to {new}");
+        }
+    }
+}

@@ -59,8 +59,13 @@ pub(crate) fn fields(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flat_map(Map::iter)
 }
 
+/// Reads a boolean, which a template can also write as `"True"` or `yes`.
+pub(crate) fn flag(value: &Value) -> Option<bool> {
+    boolean(&text(value)?)
+}
+
 pub(crate) fn is_true(value: &Value) -> bool {
-    text(value).is_some_and(|text| boolean(&text) == Some(true))
+    flag(value) == Some(true)
 }
 
 /// Returns whether a value has nothing but `false` and empty values.
