@@ -208,14 +208,17 @@ fn put_parameter(change: &mut Change<'_>) -> Progress {
         let is_shared = is_bootstrap_version(&change.id);
         change.send("ssm:PutParameter", request.with("Overwrite", is_shared))?;
     } else if change.changed(&["Type", "Value", "Description", "Tier", "DataType"]) {
-        // A pipeline may have written a newer value. The API needs one in every request.
-        let response = change.call("ssm:GetParameters", json!({"Names": [change.id]}))?;
-        let live = at(&response, "Parameters.0.Value");
-        let value = change.overwrite("Value", live);
-        if let Some(value) = text(&value).or_else(|| text(live))
-            && change.has("Value")
-        {
-            request["Value"] = value.into();
+        // A pipeline may have written a newer value, even as a SecureString. The API needs a value in every request.
+        let query = json!({"Names": [change.id], "WithDecryption": true});
+        let response = change.call("ssm:GetParameters", query)?;
+        for property in ["Type", "Value"] {
+            let live = at(&response["Parameters"][0], property);
+            let value = change.overwrite(property, live);
+            if let Some(value) = text(&value).or_else(|| text(live))
+                && change.has(property)
+            {
+                request[property] = value.into();
+            }
         }
         change.send("ssm:PutParameter", request.with("Overwrite", true))?;
     }

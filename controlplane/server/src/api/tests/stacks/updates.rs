@@ -266,6 +266,25 @@ async fn a_rollback_restores_a_value_that_was_set_by_hand() {
 }
 
 #[tokio::test]
+async fn a_placeholder_that_became_a_secure_string_survives_an_update_and_a_rollback() {
+    let server = Server::start().await;
+    let mut resources = json!({"Value": parameter("/value", "placeholder")});
+    create(&server, &resources).await;
+    let secure =
+        json!({"Name": "/value", "Type": "SecureString", "Value": "live", "Overwrite": true});
+    server.ok("ssm:PutParameter", secure).await;
+
+    resources["Value"]["Properties"]["Description"] = "a token".into();
+    update(&server, &resources).await;
+    roll_back(&server, &json!({"Value": parameter("/value", "new")})).await;
+
+    let request = json!({"Name": "/value", "WithDecryption": true});
+    let response = server.ok("ssm:GetParameter", request).await;
+    assert_eq!(response["Parameter"]["Type"], "SecureString");
+    assert_eq!(response["Parameter"]["Value"], "live");
+}
+
+#[tokio::test]
 async fn a_named_service_moves_to_a_capacity_provider_and_back() {
     let server = Server::start().await;
     let resources = |capacity: Value| {
