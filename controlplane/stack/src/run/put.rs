@@ -297,13 +297,15 @@ fn take_updatable(resource: &mut Resource, wanted: &Instance) -> Option<Instance
                 .is_none_or(|found| found.replacing(instance.sent(), wanted.sent()).is_empty())
     };
 
-    resource
+    // The original has the data, so it comes before a replacement from this operation.
+    let keeps_current = resource
         .current
-        .take_if(|current| fits(current))
-        .or_else(|| {
-            let index = resource.replaced.iter().rposition(fits)?;
-            Some(resource.replaced.remove(index))
-        })
+        .as_ref()
+        .is_some_and(|current| fits(current) && current.created_in != wanted.created_in);
+    match resource.replaced.iter().rposition(fits) {
+        Some(index) if !keeps_current => Some(resource.replaced.remove(index)),
+        _ => resource.current.take_if(|current| fits(current)),
+    }
 }
 
 /// Fills in the ID and the attributes of a resource that needs no call.
@@ -324,5 +326,38 @@ fn describe_unmanaged(node: &Node, change: &mut Change<'_>) {
     } else {
         change.set("Arn", change.arn("lambda", &format!("function:{name}")));
         change.id = name;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::{Instance, Resource, take_updatable};
+
+    fn key(id: &str, created_in: &str, properties: Value) -> Instance {
+        Instance {
+            type_name: "AWS::KMS::Key".to_owned(),
+            id: id.to_owned(),
+            created_in: created_in.to_owned(),
+            properties,
+            ..Instance::default()
+        }
+    }
+
+    /// Version 0.5.0 replaced a key for this change, and can have stored the stack before the rollback.
+    #[test]
+    fn a_rollback_returns_to_the_original_although_its_replacement_fits() {
+        let spelled = json!({"KeySpec": "SYMMETRIC_DEFAULT"});
+        let resource = Resource {
+            current: Some(key("replacement", "update", spelled)),
+            replaced: vec![key("original", "creation", json!({}))],
+            ..Resource::default()
+        };
+
+        for (operation, expected) in [("update", "original"), ("later", "replacement")] {
+            let taken = take_updatable(&mut resource.clone(), &key("", operation, json!({})));
+            assert_eq!(taken.unwrap().id, expected);
+        }
     }
 }
