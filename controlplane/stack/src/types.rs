@@ -29,7 +29,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use crate::change::{Change, Fields, Progress, differs, failure};
-use crate::resource::Instance;
+use crate::resource::{Instance, Ownership};
 use crate::value::fields;
 pub use cdk::NO_UPDATES;
 use property::properties;
@@ -198,6 +198,22 @@ fn with_nested_defaults(properties: &Value, defaults: &Value) -> Value {
         }
     }
     properties
+}
+
+/// Returns whether the creation of an instance would also have succeeded for a resource that exists.
+#[must_use]
+pub fn can_take_over(instance: &Instance) -> bool {
+    const TYPES: [&str; 8] = [
+        "AWS::ApplicationAutoScaling::ScalingPolicy",
+        "AWS::AutoScaling::LifecycleHook",
+        "AWS::ECS::ClusterCapacityProviderAssociations",
+        "AWS::ECS::Service",
+        "AWS::Logs::MetricFilter",
+        "AWS::Logs::SubscriptionFilter",
+        "AWS::SNS::Subscription",
+        "AWS::WAFv2::WebACLAssociation",
+    ];
+    instance.ownership == Ownership::Managed && TYPES.contains(&instance.type_name.as_str())
 }
 
 /// Returns whether two instances are one physical resource. That happens if a type's creation overwrites an existing resource.

@@ -17,6 +17,7 @@ use roadstead_stack::definition::{Definition, Place};
 use roadstead_stack::graph::Graph;
 use roadstead_stack::lookup::{self, key};
 use roadstead_stack::resource::Resource;
+use roadstead_stack::types::can_take_over;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -204,8 +205,21 @@ pub(super) async fn save_resource(
             && event.physical_id != stack.id
             && (!is_deletion || is_deleting)
     };
-    let event = events.iter().rfind(is_about_current).cloned().or(earlier);
+    let newest = events.iter().rfind(is_about_current);
 
+    // Only a new resource is checked, so that a rollback or a deletion can always finish.
+    if let Some(newest) = newest
+        && matches!(
+            stack.status,
+            Status::CreateInProgress | Status::UpdateInProgress
+        )
+        && resource.current.as_ref().is_some_and(can_take_over)
+        && earlier.as_ref().map(|event| &event.physical_id) != Some(&newest.physical_id)
+    {
+        check_owner(&state, stack, newest)?;
+    }
+
+    let event = newest.cloned().or(earlier);
     let command = match event.filter(|_| !resource.is_empty()) {
         Some(event) => replacement(
             &state,
@@ -218,6 +232,22 @@ pub(super) async fn save_resource(
         None => removal::<StackResource>(&state, &name),
     };
     api.command(command).await
+}
+
+/// Fails if another stack has the resource of this event. Deleting either stack would take it from the other.
+fn check_owner(state: &ClusterState, stack: &Stack, event: &StackEvent) -> Result<(), Rejection> {
+    let (type_name, id) = (&event.resource_type, &event.physical_id);
+    let is_taken = state
+        .documents_of(DocumentKind::StackResource)
+        .filter(|(name, text)| !name.starts_with(&stack.uuid) && text.contains(type_name))
+        .filter_map(|(_, text)| serde_json::from_str::<StackResource>(text).ok())
+        .any(|other| other.event.resource_type == *type_name && other.event.physical_id == *id);
+    if is_taken {
+        return Err(Rejection::client(format!(
+            "{id} already exists in another stack."
+        )));
+    }
+    Ok(())
 }
 
 /// Stores a stack with new events, and removes what it no longer needs. `api` must be a transaction.

@@ -149,7 +149,7 @@ async fn either_template_can_retain_a_replaced_resource() {
 }
 
 #[tokio::test]
-async fn a_renamed_logical_id_keeps_its_resource() {
+async fn a_resource_passes_to_a_renamed_logical_id_but_not_to_another_stack() {
     let server = Server::start().await;
     server
         .ok("logs:CreateLogGroup", json!({"logGroupName": "app"}))
@@ -170,6 +170,13 @@ async fn a_renamed_logical_id_keeps_its_resource() {
     roll_back(&server, &filter("New", "FATAL")).await;
     assert_eq!(pattern().await, "ERROR");
     update(&server, &filter("New", "FATAL")).await;
+    assert_eq!(pattern().await, "FATAL");
+
+    let second = json!({"Resources": filter("New", "WARN")});
+    let stack = server
+        .deploy("second", &second, Status::RollbackComplete)
+        .await;
+    assert!(stack.reason.unwrap().contains("exists in another stack"));
     assert_eq!(pattern().await, "FATAL");
 }
 
