@@ -9,11 +9,13 @@ use crate::change::{Change, Fields, Progress, json_text, without};
 use crate::resource::Instance;
 use crate::value::{at, items};
 
+const TOPIC: &str = "AWS::SNS::Topic";
+const SUBSCRIPTION: &str = "AWS::SNS::Subscription";
 const TOPIC_POLICY: &str = "AWS::SNS::TopicPolicy";
 
 pub(super) const TYPES: &[ResourceType] = &[
     ResourceType {
-        name: "AWS::SNS::Topic",
+        name: TOPIC,
         properties: properties! {
             Replacing: TopicName;
             Updatable: DisplayName, KmsMasterKeyId, Subscription;
@@ -30,7 +32,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         ..BASE
     },
     ResourceType {
-        name: "AWS::SNS::Subscription",
+        name: SUBSCRIPTION,
         properties: properties! {
             Replacing: TopicArn, Protocol, Endpoint;
             Updatable: FilterPolicy = "", FilterPolicyScope = "MessageAttributes", RawMessageDelivery = false;
@@ -48,7 +50,12 @@ pub(super) const TYPES: &[ResourceType] = &[
                 "SubscriptionArn",
             )
         },
-        delete: |change| change.send_id("sns:Unsubscribe", "SubscriptionArn"),
+        delete: |change| {
+            if has_other_owner(change, &change.text("TopicArn"), &change.old) {
+                return Ok(());
+            }
+            change.send_id("sns:Unsubscribe", "SubscriptionArn")
+        },
         ..BASE
     },
     ResourceType {
@@ -140,7 +147,8 @@ fn put_topic(change: &mut Change<'_>) -> Progress {
     sync_attributes(change, &names, "sns:SetTopicAttributes", "TopicArn")?;
 
     // Subscribing again returns the existing subscription, whose endpoint a list would hide.
-    let (removed, added) = change.difference("Subscription");
+    let (mut removed, added) = change.difference("Subscription");
+    removed.retain(|subscription| !has_other_owner(change, &change.id, subscription));
     for subscription in removed {
         let request = subscription.with("ReturnSubscriptionArn", true);
         let existing = change.call("sns:Subscribe", request.merged(&topic))?;
@@ -150,6 +158,19 @@ fn put_topic(change: &mut Change<'_>) -> Progress {
         change.send("sns:Subscribe", subscription.merged(&topic))?;
     }
     Ok(())
+}
+
+/// Returns whether another logical ID declares the subscription, as it does once that has moved into or out of its topic.
+fn has_other_owner(change: &Change<'_>, topic: &str, subscription: &Value) -> bool {
+    const TARGET: &[&str] = &["Protocol", "Endpoint"];
+    let mut declared = change
+        .others()
+        .flat_map(|other| match other.type_name.as_str() {
+            TOPIC if other.id == topic => items(&other.sent()["Subscription"]),
+            SUBSCRIPTION if other.sent()["TopicArn"] == topic => items(other.sent()),
+            _ => &[],
+        });
+    declared.any(|other| other.only(TARGET) == subscription.only(TARGET))
 }
 
 fn sync_topic_policy(change: &mut Change<'_>) -> Progress {

@@ -181,35 +181,41 @@ async fn a_resource_passes_to_a_renamed_logical_id_but_not_to_another_stack() {
 }
 
 #[tokio::test]
-async fn a_rule_and_a_policy_can_move_into_their_parents_and_back() {
+async fn a_rule_a_policy_and_a_subscription_can_move_into_their_parents_and_back() {
     let server = Server::start().await;
     let rule =
         json!({"IpProtocol": "tcp", "FromPort": 8123, "ToPort": 8123, "CidrIp": "10.0.0.0/8"});
     let policy = json!({"PolicyName": "tasks", "PolicyDocument": {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "ecs:ListTasks", "Resource": "*"}]}});
+    let hook = json!({"Protocol": "https", "Endpoint": "https://hook.example/a"});
     let separate = json!({
+        "Topic": resource("SNS::Topic", &json!({})),
+        "Hook": resource("SNS::Subscription", &merged(hook.clone(), &json!({"TopicArn": {"Ref": "Topic"}}))),
         "Group": resource("EC2::SecurityGroup", &json!({"GroupDescription": "a"})),
         "Rule": resource("EC2::SecurityGroupIngress", &merged(rule.clone(), &json!({"GroupId": {"Ref": "Group"}}))),
         "User": resource("IAM::User", &json!({"UserName": "alice"})),
         "Policy": resource("IAM::Policy", &merged(policy.clone(), &json!({"Users": [{"Ref": "User"}]}))),
     });
     let inline = json!({
+        "Topic": resource("SNS::Topic", &json!({"Subscription": [hook]})),
         "Group": resource("EC2::SecurityGroup", &json!({"GroupDescription": "a", "SecurityGroupIngress": [rule]})),
         "User": resource("IAM::User", &json!({"UserName": "alice", "Policies": [policy]})),
     });
-    let assert_both_exist = async || {
+    let assert_all_exist = async || {
         let rules = server.ok("ec2:DescribeSecurityGroupRules", json!({})).await;
         let rules = rules["securityGroupRuleSet"].as_array().unwrap();
         assert!(rules.iter().any(|rule| rule["fromPort"] == 8123));
         let request = json!({"UserName": "alice", "PolicyName": "tasks"});
         server.ok("iam:GetUserPolicy", request).await;
+        let listed = server.ok("sns:ListSubscriptions", json!({})).await;
+        assert_eq!(listed["Subscriptions"].as_array().unwrap().len(), 1);
     };
     create(&server, &separate).await;
 
     for resources in [&inline, &separate] {
         roll_back(&server, resources).await;
-        assert_both_exist().await;
+        assert_all_exist().await;
         update(&server, resources).await;
-        assert_both_exist().await;
+        assert_all_exist().await;
     }
 }
 
