@@ -37,6 +37,9 @@ impl Template {
         let source = source.trim_start_matches('\u{feff}');
         let parsed = json::parse(source).or_else(|_| yaml::parse_template(source));
         let mut template = Self(convert(parsed.map_err(Invalid)?)?);
+        if let Some(Value::Object(resources)) = template.0.get_mut("Resources") {
+            resources.values_mut().for_each(capitalize_properties);
+        }
         transform::expand(&mut template.0)?;
 
         check_fields(&template.0, SECTIONS)?;
@@ -158,6 +161,24 @@ pub fn is_logical_id(name: &str) -> bool {
         && name.bytes().all(|byte| byte.is_ascii_alphanumeric())
 }
 
+/// Reads `loadBalancers` as `LoadBalancers`, because public templates use the API's spelling. The handlers ignore the case of nested fields.
+fn capitalize_properties(resource: &mut Value) {
+    let Some(Value::Object(properties)) = resource.get_mut("Properties") else {
+        return;
+    };
+    for name in Vec::from_iter(properties.keys().cloned()) {
+        let mut capitalized = name.clone();
+        if let Some(first) = capitalized.get_mut(..1) {
+            first.make_ascii_uppercase();
+        }
+        if !properties.contains_key(&capitalized)
+            && let Some(value) = properties.remove(&name)
+        {
+            properties.insert(capitalized, value);
+        }
+    }
+}
+
 fn check_fields(entry: &Value, known: &str) -> Result<(), Invalid> {
     if !entry.is_object() {
         return Err(invalid!("expected a mapping"));
@@ -200,4 +221,22 @@ fn convert(parsed: Parsed) -> Result<Value, Invalid> {
             fields.into()
         }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::Template;
+
+    #[test]
+    fn a_property_can_begin_in_lower_case_unless_it_appears_twice() {
+        let text =
+            "Resources: {A: {Type: T, Properties: {loadBalancers: [{port: 1}], role: a, Role: b}}}";
+        let template = Template::parse(text).unwrap();
+        assert_eq!(
+            template.entry("Resources", "A").unwrap()["Properties"],
+            json!({"LoadBalancers": [{"port": 1}], "role": "a", "Role": "b"})
+        );
+    }
 }
