@@ -142,6 +142,7 @@ impl Template {
             .map(|resource| {
                 let name = match resource["Type"].as_str() {
                     Some("AWS::IAM::Role") => "RoleName",
+                    Some("AWS::IAM::User") => "UserName",
                     Some("AWS::IAM::ManagedPolicy") => "ManagedPolicyName",
                     _ => "InstanceProfileName",
                 };
@@ -228,6 +229,13 @@ mod tests {
     use serde_json::json;
 
     use super::Template;
+
+    #[test]
+    fn a_named_user_needs_the_capability_for_names() {
+        let text = "Resources: {A: {Type: 'AWS::IAM::User', Properties: {UserName: alice}}}";
+        let template = Template::parse(text).unwrap();
+        assert_eq!(template.capability(), Some("CAPABILITY_NAMED_IAM"));
+    }
 
     #[test]
     fn a_property_can_begin_in_lower_case_unless_it_appears_twice() {
