@@ -322,7 +322,7 @@ fn unsupported_properties(graph: &Graph, node: &Node) -> Option<String> {
 
     (!names.is_empty()).then(|| {
         format!(
-            "{} ({}): unknown or unsupported properties: {:.500} (unsupported-arguments). See docs/reference/cloudformation.md.",
+            "{} ({}): unknown or unsupported properties: {:.500} (unsupported-arguments). Correct or remove them. See docs/reference/cloudformation.md.",
             node.logical_id,
             node.type_name,
             names.join(", ")

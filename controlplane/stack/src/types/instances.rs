@@ -15,7 +15,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             Updatable: MinSize, MaxSize, DesiredCapacity, Cooldown = 300, LaunchConfigurationName, LaunchTemplate, MixedInstancesPolicy,
                 VPCZoneIdentifier, AvailabilityZones, HealthCheckType = "EC2", HealthCheckGracePeriod = 0,
                 NewInstancesProtectedFromScaleIn = false, CapacityRebalance = false, MaxInstanceLifetime = 0,
-                TerminationPolicies = ["Default"], Tags;
+                TerminationPolicies = ["Default"], MetricsCollection, NotificationConfigurations, Tags;
         },
         attributes: &["AutoScalingGroupARN"],
         put: put_group,
@@ -69,7 +69,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         properties: properties! {
             Replacing: AutoScalingGroupName;
             Updatable: PolicyType = "SimpleScaling", AdjustmentType, ScalingAdjustment, Cooldown, EstimatedInstanceWarmup,
-                MetricAggregationType, StepAdjustments, TargetTrackingConfiguration;
+                MetricAggregationType, MinAdjustmentMagnitude, StepAdjustments, TargetTrackingConfiguration;
         },
         attributes: &["PolicyName"],
         id_attribute: Some("Arn"),
@@ -104,11 +104,13 @@ fn put_group(change: &mut Change<'_>) -> Progress {
     change.name("AutoScalingGroupName", 255);
     let names = json!({"AutoScalingGroupNames": [change.id]});
 
+    // A group has no instances, so it has no metrics or notifications about them.
+    let unsent = ["Tags", "MetricsCollection", "NotificationConfigurations"];
     let subnets = Vec::from_iter(items(&change["VPCZoneIdentifier"]).iter().filter_map(text));
     let mut request = change
         .defaults
         .clone()
-        .merged(&change.new.except(&["Tags"]))
+        .merged(&change.new.except(&unsent))
         .renamed("Cooldown", "DefaultCooldown")
         .with_default("AvailabilityZones", "")
         .with("VPCZoneIdentifier", subnets.join(","));

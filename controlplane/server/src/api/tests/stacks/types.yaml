@@ -786,6 +786,8 @@ types:
       - {LaunchConfigurationName: null, LaunchTemplate: &template {LaunchTemplateId: <Template>, Version: "1"}}
       - {LaunchConfigurationName: null, MixedInstancesPolicy: {LaunchTemplate: {LaunchTemplateSpecification: *template}}}
       - {VPCZoneIdentifier: null, AvailabilityZones: [us-east-1b]}
+      - {MetricsCollection: [{Granularity: 1Minute}], NotificationConfigurations: [{TopicARN: <Topic>}]}
+    unseen: MetricsCollection NotificationConfigurations
     read: {"autoscaling:DescribeAutoScalingGroups": {AutoScalingGroupNames: [<Ref>]}}
   AWS::AutoScaling::LaunchConfiguration:
     base: {ImageId: ami-1, InstanceType: t3.small}
@@ -808,6 +810,7 @@ types:
     changes:
       - {AutoScalingGroupName: <Hosts2>}
       - {AdjustmentType: ExactCapacity, Cooldown: 60}
+      - {AdjustmentType: PercentChangeInCapacity, MinAdjustmentMagnitude: 2}
       - {PolicyType: StepScaling, ScalingAdjustment: null, EstimatedInstanceWarmup: 60, MetricAggregationType: Maximum, StepAdjustments: [{ScalingAdjustment: 1}]}
       - {PolicyType: TargetTrackingScaling, TargetTrackingConfiguration: {TargetValue: 50}}
     read: {"autoscaling:DescribePolicies": {AutoScalingGroupName: <Hosts>}}
