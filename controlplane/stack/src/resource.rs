@@ -126,15 +126,6 @@ impl Resource {
     pub fn is_empty(&self) -> bool {
         self.current.is_none() && self.replaced.is_empty()
     }
-
-    /// Keeps the replaced instances if the current one has `UpdateReplacePolicy: Retain`. Their own policies hold too.
-    pub(crate) fn extend_retention(&mut self) {
-        if let Some(current) = &self.current {
-            for replaced in &mut self.replaced {
-                replaced.retention.on_replacement |= current.retention.on_replacement;
-            }
-        }
-    }
 }
 
 /// Returns a target group's `LoadBalancerArns`. A group is created before its listeners, so the value cannot be stored with it.

@@ -43,13 +43,11 @@ pub struct Run {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
-    /// Creates, updates or replaces a resource, or returns to one that was replaced.
+    /// Creates, updates or replaces a resource, or returns to one that was replaced. Also records a new policy or new dependencies.
     Put {
         logical_id: String,
         properties: Value,
     },
-    /// Records a new policy or new dependencies.
-    Annotate(String),
     Complete {
         logical_id: String,
         attributes: BTreeMap<String, Value>,
@@ -213,46 +211,33 @@ impl Run {
         };
 
         let resource = self.resources.get(&logical_id);
-        let current = resource.and_then(|resource| resource.current.as_ref());
-        let current = current.filter(|current| {
-            current.ownership == node.ownership
+        let Some((current, waiting)) = resource.and_then(|resource| {
+            let current = resource.current.as_ref()?;
+            let waiting = resource.waiting.as_ref();
+            let is_current = current.ownership == node.ownership
+                && (&current.depends_on, current.retention) == (&node.depends_on, node.retention)
                 && is_same(&current.properties, &properties)
-                && !resource.is_some_and(|resource| self.may_be_stale(resource, current))
-        });
-
-        match (
-            current,
-            resource.and_then(|resource| resource.waiting.as_ref()),
-        ) {
-            (None, _) => Next::Take(Step::Put {
+                && waiting.is_none_or(|waiting| waiting.operation == self.stack.operation.id)
+                && !self.may_be_stale(resource, current);
+            is_current.then_some((current, waiting))
+        }) else {
+            return Next::Take(Step::Put {
                 logical_id,
                 properties,
-            }),
-            (Some(_), Some(waiting)) if waiting.operation != self.stack.operation.id => {
-                Next::Take(Step::Put {
-                    logical_id,
-                    properties,
-                })
-            }
-            (Some(_), Some(waiting)) => self.check(logical_id, waiting, world),
-            (Some(current), None)
-                if (&current.depends_on, current.retention)
-                    != (&node.depends_on, node.retention) =>
-            {
-                Next::Take(Step::Annotate(logical_id))
-            }
-            (Some(current), None)
-                if current.type_name == "AWS::ECS::Service"
-                    && self.dry_run.is_none()
-                    && !self.is_rollback() =>
-            {
-                match readiness::of_finished_service(world, &self.stack, &current.id) {
-                    Readiness::Ready(_) => Next::Settled,
-                    Readiness::Pending(_) => Next::Wait,
-                    Readiness::Failed(cause) => Next::Take(Step::Fail { logical_id, cause }),
-                }
-            }
-            (Some(_), None) => Next::Settled,
+            });
+        };
+
+        if let Some(waiting) = waiting {
+            return self.check(logical_id, waiting, world);
+        }
+        if current.type_name != "AWS::ECS::Service" || self.dry_run.is_some() || self.is_rollback()
+        {
+            return Next::Settled;
+        }
+        match readiness::of_finished_service(world, &self.stack, &current.id) {
+            Readiness::Ready(_) => Next::Settled,
+            Readiness::Pending(_) => Next::Wait,
+            Readiness::Failed(cause) => Next::Take(Step::Fail { logical_id, cause }),
         }
     }
 

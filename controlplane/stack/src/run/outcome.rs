@@ -104,18 +104,6 @@ impl Run {
             Step::EndDeletion { target, failure } => {
                 self.end_deletion(&mut outcome, target, failure.as_deref(), now);
             }
-            Step::Annotate(logical_id) => {
-                let node = self
-                    .graph()
-                    .node(logical_id)
-                    .expect("the step is from this graph");
-                let resource = self.edit(&mut outcome, logical_id);
-                if let Some(current) = &mut resource.current {
-                    (current.depends_on, current.retention) =
-                        (node.depends_on.clone(), node.retention);
-                }
-                resource.extend_retention();
-            }
             Step::Complete {
                 logical_id,
                 attributes,

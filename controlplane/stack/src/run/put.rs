@@ -170,7 +170,10 @@ impl Run {
 
         resource.replaced.extend(replaced);
         resource.current = Some(instance);
-        resource.extend_retention();
+        // Either template can keep a replaced instance.
+        for replaced in &mut resource.replaced {
+            replaced.retention.on_replacement |= node.retention.on_replacement;
+        }
         resource.waiting = change.wait.take().map(|wait| Waiting {
             wait,
             since: now,

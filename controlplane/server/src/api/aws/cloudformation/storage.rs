@@ -128,18 +128,13 @@ pub(super) async fn definition_in(
 }
 
 /// Returns `None` for a stack that is new or deleted.
-async fn current_definition(api: &Api, stack: &Stack) -> Result<Option<Definition>, ApiError> {
-    match &stack.definition {
-        Some(name) => Ok(Some(definition(api, stack, name).await?)),
-        None => Ok(None),
-    }
-}
-
 pub(super) async fn current_graph(api: &Api, stack: &Stack) -> Result<Option<Graph>, ApiError> {
-    let definition = current_definition(api, stack).await?;
-    definition
-        .map(|definition| Graph::new(definition, place(&api.newest(), stack)).map_err(invalid))
-        .transpose()
+    let Some(name) = &stack.definition else {
+        return Ok(None);
+    };
+    let definition = definition(api, stack, name).await?;
+    let graph = Graph::new(definition, place(&api.newest(), stack));
+    graph.map(Some).map_err(invalid)
 }
 
 /// Returns the name of the stored definition.
