@@ -131,6 +131,7 @@ impl Builder {
                 if self.repeated > MAX_REPEATED {
                     return Err("its aliases expand to more than 8 MiB".to_owned());
                 }
+                self.check_depth(depth(value))?;
                 let value = value.clone();
                 self.add(None, value)
             }
@@ -145,12 +146,17 @@ impl Builder {
         {
             return Err(format!("the tag {tag} is not supported"));
         }
-        if self.open.len() >= MAX_NESTING_DEPTH {
+        self.check_depth(1)?;
+        self.open.push((anchor, key, open));
+        Ok(())
+    }
+
+    fn check_depth(&self, added: usize) -> Result<(), String> {
+        if self.open.len() + added > MAX_NESTING_DEPTH {
             return Err(format!(
                 "values are nested more than {MAX_NESTING_DEPTH} levels deep"
             ));
         }
-        self.open.push((anchor, key, open));
         Ok(())
     }
 
@@ -230,6 +236,15 @@ fn merged(members: Vec<(String, Value)>) -> Result<Vec<(String, Value)>, String>
         }
     }
     Ok(members)
+}
+
+fn depth(value: &Value) -> usize {
+    let deepest = match value {
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::Text(_) => return 0,
+        Value::List(values) => values.iter().map(depth).max(),
+        Value::Members(members) => members.iter().map(|(_, value)| depth(value)).max(),
+    };
+    1 + deepest.unwrap_or(0)
 }
 
 fn weight(value: &Value) -> usize {
@@ -313,6 +328,15 @@ mod tests {
                 .unwrap_err()
                 .contains("more than 64")
         );
+    }
+
+    #[test]
+    fn aliases_count_towards_the_nesting_limit() {
+        let nest =
+            |levels, inner: &str| format!("{}{inner}{}", "[".repeat(levels), "]".repeat(levels));
+        let file = |levels| format!("a: &a {}\nb: {}\n", nest(40, "x"), nest(levels, "*a"));
+        parse(&file(23)).unwrap();
+        assert!(parse(&file(24)).unwrap_err().contains("more than 64"));
     }
 
     #[test]
