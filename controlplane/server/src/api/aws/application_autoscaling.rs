@@ -209,7 +209,6 @@ struct DescribeScalableTargetsRequest {
     resource_ids: Vec<ResourceId>,
     scalable_dimension: Option<String>,
     /// Ignored: all targets are returned in one page.
-    #[serde(rename = "MaxResults")]
     _max_results: Option<i32>,
 }
 

@@ -135,7 +135,6 @@ struct IdRequest {
 #[serde(rename_all = "PascalCase", default)]
 struct ListRequest {
     filters: Vec<Filter>,
-    #[serde(rename = "MaxResults")]
     _max_results: Option<i32>,
 }
 

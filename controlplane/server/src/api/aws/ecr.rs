@@ -158,7 +158,6 @@ struct CreateRepositoryRequest {
     image_scanning_configuration: Option<Scanning>,
     encryption_configuration: Option<Encryption>,
     tags: Tags,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
@@ -209,7 +208,6 @@ struct DescribeRepositoriesRequest {
     repository_names: Vec<String>,
     next_token: Option<String>,
     max_results: Option<i32>,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
@@ -248,7 +246,6 @@ async fn describe(
 struct DeleteRepositoryRequest {
     repository_name: Option<String>,
     force: bool,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
@@ -281,7 +278,6 @@ struct PutImageScanningConfigurationRequest {
     repository_name: Option<String>,
     /// Clients omit this when the setting is `false`.
     image_scanning_configuration: Option<Scanning>,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
@@ -332,7 +328,6 @@ struct PutImageTagMutabilityRequest {
     repository_name: Option<String>,
     image_tag_mutability: Option<String>,
     image_tag_mutability_exclusion_filters: Vec<Exclusion>,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 

@@ -243,7 +243,6 @@ struct RuleRequest {
     name: String,
     event_bus_name: String,
     /// It applies only to rules that AWS manages.
-    #[serde(rename = "Force")]
     _force: bool,
 }
 

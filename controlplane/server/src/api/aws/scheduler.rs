@@ -155,7 +155,6 @@ fn describe(state: &ClusterState, schedule: &EventSchedule) -> Value {
 struct ScheduleRequest {
     name: String,
     group_name: Option<String>,
-    #[serde(rename = "ClientToken")]
     _client_token: String,
 }
 

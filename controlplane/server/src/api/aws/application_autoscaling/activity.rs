@@ -24,7 +24,6 @@ pub(super) struct DescribeScalingActivitiesRequest {
     max_results: Option<i32>,
     next_token: Option<String>,
     /// Ignored: decisions not to scale are not stored.
-    #[serde(rename = "IncludeNotScaledActivities")]
     _include_not_scaled_activities: Option<bool>,
 }
 

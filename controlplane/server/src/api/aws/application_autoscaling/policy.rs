@@ -130,7 +130,6 @@ pub(super) struct DescribeScalingPoliciesRequest {
     resource_id: Option<ResourceId>,
     scalable_dimension: Option<String>,
     /// Ignored: all policies are returned in one page.
-    #[serde(rename = "MaxResults")]
     _max_results: Option<i32>,
 }
 

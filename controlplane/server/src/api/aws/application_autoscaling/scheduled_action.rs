@@ -90,7 +90,6 @@ pub(super) struct DescribeScheduledActionsRequest {
     resource_id: Option<ResourceId>,
     scalable_dimension: Option<String>,
     /// Ignored: all actions are returned in one page.
-    #[serde(rename = "MaxResults")]
     _max_results: Option<i32>,
 }
 

@@ -48,7 +48,6 @@ struct Tag {
     value: String,
     propagate_at_launch: bool,
     resource_id: String,
-    #[serde(rename = "ResourceType")]
     _resource_type: String,
 }
 
@@ -181,7 +180,6 @@ pub(super) struct DescribeAutoScalingGroupsRequest {
     auto_scaling_group_names: Vec<String>,
     filters: Vec<Filter>,
     /// The response is always complete.
-    #[serde(rename = "MaxRecords")]
     _max_records: Option<i32>,
 }
 

@@ -22,7 +22,6 @@ pub(super) struct CreateNamespaceRequest {
     creator_request_id: Option<String>,
     tags: Tags,
     /// Ignored: there is only one network.
-    #[serde(rename = "Vpc")]
     _vpc: Option<String>,
 }
 

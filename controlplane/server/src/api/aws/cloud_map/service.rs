@@ -28,7 +28,6 @@ pub(super) struct CreateServiceRequest {
     creator_request_id: Option<String>,
     tags: Tags,
     /// Ignored: the type is inferred from whether there are DNS records.
-    #[serde(rename = "Type")]
     _type: Option<String>,
 }
 
@@ -50,7 +49,6 @@ struct ServiceChange {
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct ListInstancesRequest {
     service_id: String,
-    #[serde(rename = "MaxResults")]
     _max_results: Option<i32>,
 }
 

@@ -16,7 +16,6 @@ const MAX_BYTES: usize = 64 * 1024;
 #[serde(rename_all = "camelCase", default)]
 pub(in crate::api) struct Revision {
     /// Implied by the field that has the content.
-    #[serde(rename = "revisionType")]
     _revision_type: String,
     app_spec_content: Option<Content>,
     string: Option<Content>,

@@ -27,7 +27,6 @@ pub(super) struct CreateDeploymentRequest {
     revision: Revision,
     deployment_config_name: Option<String>,
     auto_rollback_configuration: Option<AutoRollback>,
-    #[serde(rename = "description")]
     _description: Option<String>,
 }
 

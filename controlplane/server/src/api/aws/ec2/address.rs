@@ -47,7 +47,6 @@ describe_handler!(
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct AllocateAddressRequest {
     /// AWS also treats every domain as `vpc`.
-    #[serde(rename = "Domain")]
     _domain: Option<String>,
     network_border_group: Option<String>,
     public_ipv4_pool: Option<String>,
@@ -82,7 +81,6 @@ pub(super) async fn allocate(
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct DescribeAddressesAttributeRequest {
     allocation_id: Vec<String>,
-    #[serde(rename = "Attribute")]
     _attribute: Option<String>,
 }
 

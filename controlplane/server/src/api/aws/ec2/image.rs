@@ -80,7 +80,6 @@ pub(super) struct DescribeImagesRequest {
     owner: Vec<String>,
     filter: Vec<Filter>,
     /// No image is deprecated.
-    #[serde(rename = "IncludeDeprecated")]
     _include_deprecated: bool,
 }
 

@@ -66,7 +66,6 @@ const INSTANCE_FILTERS: FilterPaths = &[
 pub(super) struct DescribeNetworkInterfacesRequest {
     network_interface_id: Vec<String>,
     filter: Vec<Filter>,
-    #[serde(rename = "MaxResults")]
     _max_results: Option<i32>,
 }
 
@@ -135,7 +134,6 @@ pub(super) async fn describe_interfaces(
 pub(super) struct DescribeInstancesRequest {
     instance_id: Vec<String>,
     filter: Vec<Filter>,
-    #[serde(rename = "MaxResults")]
     _max_results: Option<i32>,
 }
 
@@ -207,7 +205,6 @@ fn visible_clusters(api: &Api, state: &ClusterState, action: &str) -> BTreeSet<C
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct DescribeVpnGatewaysRequest {
-    #[serde(rename = "Filter")]
     _filter: Vec<Filter>,
 }
 

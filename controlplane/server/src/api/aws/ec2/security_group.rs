@@ -130,7 +130,6 @@ pub(super) struct DescribeSecurityGroupsRequest {
     group_id: Vec<String>,
     group_name: Vec<String>,
     filter: Vec<Filter>,
-    #[serde(rename = "MaxResults")]
     _max_results: Option<i32>,
 }
 

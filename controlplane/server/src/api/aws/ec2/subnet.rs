@@ -97,7 +97,6 @@ impl Resource for Subnet {
 pub(super) struct DescribeSubnetsRequest {
     subnet_id: Vec<String>,
     filter: Vec<Filter>,
-    #[serde(rename = "MaxResults")]
     _max_results: Option<i32>,
 }
 

@@ -21,7 +21,6 @@ use crate::store::document;
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct TagSpecification {
-    #[serde(rename = "ResourceType")]
     _resource_type: String,
     tag: Vec<Tag>,
 }
@@ -72,7 +71,6 @@ pub(super) async fn delete(api: &Api, request: DeleteTagsRequest) -> Result<Done
 pub(super) struct DescribeTagsRequest {
     filter: Vec<Filter>,
     /// The response is always complete.
-    #[serde(rename = "MaxResults")]
     _max_results: Option<i32>,
 }
 

@@ -54,9 +54,7 @@ pub(super) struct CreatePullThroughCacheRuleRequest {
     ecr_repository_prefix: String,
     upstream_registry_url: String,
     credential_arn: Option<String>,
-    #[serde(rename = "upstreamRegistry")]
     _upstream_registry: Option<String>,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
@@ -92,7 +90,6 @@ pub(super) struct DescribePullThroughCacheRulesRequest {
     ecr_repository_prefixes: Vec<String>,
     next_token: Option<String>,
     max_results: Option<i32>,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
@@ -122,7 +119,6 @@ pub(super) async fn describe(
 pub(super) struct UpdatePullThroughCacheRuleRequest {
     ecr_repository_prefix: String,
     credential_arn: Option<String>,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
@@ -155,7 +151,6 @@ pub(super) async fn update(
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct DeletePullThroughCacheRuleRequest {
     ecr_repository_prefix: String,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 

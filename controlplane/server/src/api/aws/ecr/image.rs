@@ -128,7 +128,6 @@ pub(super) struct PutImageRequest {
     image_manifest_media_type: Option<String>,
     image_tag: Option<String>,
     image_digest: Option<String>,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
@@ -164,9 +163,7 @@ pub(super) async fn put(api: &Api, request: PutImageRequest) -> Result<Value, Ap
 pub(super) struct BatchGetImageRequest {
     repository_name: String,
     image_ids: Vec<ImageId>,
-    #[serde(rename = "acceptedMediaTypes")]
     _accepted_media_types: Vec<String>,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
@@ -206,7 +203,6 @@ pub(super) struct ListImagesRequest {
     filter: ImageFilter,
     next_token: Option<String>,
     max_results: Option<i32>,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
@@ -247,7 +243,6 @@ pub(super) struct DescribeImagesRequest {
     filter: ImageFilter,
     next_token: Option<String>,
     max_results: Option<i32>,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
@@ -302,7 +297,6 @@ pub(super) struct ListImageReferrersRequest {
     filter: ReferrerFilter,
     next_token: Option<String>,
     max_results: Option<i32>,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
@@ -336,7 +330,6 @@ pub(super) async fn list_referrers(
 pub(super) struct BatchDeleteImageRequest {
     repository_name: String,
     image_ids: Vec<ImageId>,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 

@@ -20,7 +20,6 @@ const PART_SIZE: u64 = 5 << 20;
 pub(super) struct BatchCheckLayerAvailabilityRequest {
     repository_name: String,
     layer_digests: Vec<String>,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
@@ -65,7 +64,6 @@ pub(super) async fn check(
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct InitiateLayerUploadRequest {
     repository_name: String,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
@@ -89,7 +87,6 @@ pub(super) struct UploadLayerPartRequest {
     part_first_byte: u64,
     part_last_byte: u64,
     layer_part_blob: String,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
@@ -130,7 +127,6 @@ pub(super) struct CompleteLayerUploadRequest {
     repository_name: String,
     upload_id: String,
     layer_digests: Vec<String>,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
@@ -158,7 +154,6 @@ pub(super) async fn complete(
 pub(super) struct GetDownloadUrlForLayerRequest {
     repository_name: String,
     layer_digest: String,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 

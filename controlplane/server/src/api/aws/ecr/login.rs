@@ -65,7 +65,6 @@ fn without_scheme(url: &str) -> &str {
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct GetAuthorizationTokenRequest {
-    #[serde(rename = "registryIds")]
     _registry_ids: Vec<String>,
 }
 

@@ -15,7 +15,6 @@ use crate::registry::lifecycle;
 pub(super) struct PutLifecyclePolicyRequest {
     repository_name: Option<String>,
     lifecycle_policy_text: Option<String>,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
@@ -57,7 +56,6 @@ fn lifecycle_policy(
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct GetLifecyclePolicyRequest {
     repository_name: Option<String>,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
@@ -90,9 +88,7 @@ pub(super) async fn delete_lifecycle_policy(
 pub(super) struct SetRepositoryPolicyRequest {
     repository_name: Option<String>,
     policy_text: Option<String>,
-    #[serde(rename = "force")]
     _force: Option<bool>,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 

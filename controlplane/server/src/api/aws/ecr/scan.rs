@@ -46,7 +46,6 @@ fn scanned(contents: &Contents, id: &ImageId) -> Result<Digest, ApiError> {
 pub(super) struct StartImageScanRequest {
     repository_name: String,
     image_id: ImageId,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
@@ -72,7 +71,6 @@ pub(super) struct DescribeImageScanFindingsRequest {
     image_id: ImageId,
     next_token: Option<String>,
     max_results: Option<i32>,
-    #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 

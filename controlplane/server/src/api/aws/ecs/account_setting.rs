@@ -64,7 +64,6 @@ fn usual(api: &Api, name: &str) -> Result<Setting, ApiError> {
 struct PutAccountSettingRequest {
     name: Option<String>,
     value: Option<String>,
-    #[serde(rename = "principalArn")]
     _principal_arn: Option<String>,
 }
 
@@ -86,10 +85,8 @@ struct ListAccountSettingsRequest {
     name: Option<String>,
     value: Option<String>,
     effective_settings: Option<bool>,
-    #[serde(rename = "principalArn")]
     _principal_arn: Option<String>,
     /// Ignored: results are not paginated.
-    #[serde(rename = "maxResults")]
     _max_results: Option<i32>,
 }
 
@@ -128,7 +125,6 @@ async fn list(
 #[serde(rename_all = "camelCase", default)]
 struct DeleteAccountSettingRequest {
     name: Option<String>,
-    #[serde(rename = "principalArn")]
     _principal_arn: Option<String>,
 }
 

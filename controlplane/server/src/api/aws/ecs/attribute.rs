@@ -32,7 +32,6 @@ struct ListAttributesRequest {
     attribute_name: Option<String>,
     attribute_value: Option<String>,
     /// Ignored: results are not paginated.
-    #[serde(rename = "maxResults")]
     _max_results: Option<i32>,
 }
 

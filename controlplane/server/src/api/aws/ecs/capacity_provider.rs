@@ -206,9 +206,7 @@ struct DescribeCapacityProvidersRequest {
     cluster: Option<String>,
     capacity_providers: Vec<String>,
     /// Ignored: providers are returned in full, without pagination.
-    #[serde(rename = "include")]
     _include: Vec<String>,
-    #[serde(rename = "maxResults")]
     _max_results: Option<i32>,
 }
 

@@ -75,7 +75,6 @@ pub(super) struct RemoveTargetsRequest {
     event_bus_name: String,
     ids: Vec<String>,
     /// It applies only to rules that AWS manages.
-    #[serde(rename = "Force")]
     _force: bool,
 }
 

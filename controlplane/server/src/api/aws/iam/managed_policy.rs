@@ -285,9 +285,7 @@ struct ListPoliciesRequest {
     scope: Option<String>,
     path_prefix: Option<String>,
     only_attached: Option<bool>,
-    #[serde(rename = "Marker")]
     _marker: Option<String>,
-    #[serde(rename = "MaxItems")]
     _max_items: Option<i32>,
 }
 

@@ -204,9 +204,7 @@ async fn get(api: &Api, request: GetUserRequest) -> Result<OneUser, ApiError> {
 #[serde(rename_all = "PascalCase", default)]
 struct ListUsersRequest {
     path_prefix: Option<String>,
-    #[serde(rename = "Marker")]
     _marker: Option<String>,
-    #[serde(rename = "MaxItems")]
     _max_items: Option<i32>,
 }
 

@@ -80,7 +80,6 @@ pub(super) struct PutLogEventsRequest {
     log_stream_name: String,
     log_events: Vec<InputEvent>,
     /// AWS ignores it too.
-    #[serde(rename = "sequenceToken")]
     _sequence_token: String,
 }
 

@@ -116,7 +116,6 @@ pub(super) struct FilterLogEventsRequest {
     limit: Option<i32>,
     next_token: Option<String>,
     /// Events of all streams are always sorted by time.
-    #[serde(rename = "interleaved")]
     _interleaved: Option<bool>,
 }
 

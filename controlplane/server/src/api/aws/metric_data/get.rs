@@ -31,7 +31,6 @@ pub(super) struct GetMetricDataRequest {
     max_datapoints: Option<i32>,
     next_token: Option<String>,
     /// Its time zone applies only to the times in dynamic labels, which are not expanded.
-    #[serde(rename = "LabelOptions")]
     _label_options: LabelOptions,
 }
 

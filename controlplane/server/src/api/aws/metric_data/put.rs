@@ -36,7 +36,6 @@ struct MetricDatum {
     counts: Vec<f64>,
     unit: Option<String>,
     /// Ignored: every metric is stored at 10-second resolution.
-    #[serde(rename = "StorageResolution")]
     _storage_resolution: Option<i32>,
 }
 

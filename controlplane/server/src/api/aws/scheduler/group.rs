@@ -55,7 +55,6 @@ fn describe(state: &ClusterState, group: &ScheduleGroup) -> Value {
 pub(super) struct GroupRequest {
     name: String,
     tags: Tags,
-    #[serde(rename = "ClientToken")]
     _client_token: String,
 }
 

@@ -57,9 +57,7 @@ struct Ipv6Range {
 struct UserIdGroupPair {
     group_id: String,
     description: Option<String>,
-    #[serde(rename = "UserId")]
     _user_id: Option<String>,
-    #[serde(rename = "VpcId")]
     _vpc_id: Option<String>,
 }
 

@@ -71,9 +71,7 @@ pub(super) async fn get(
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct ListPolicyVersionsRequest {
     policy_arn: Option<String>,
-    #[serde(rename = "Marker")]
     _marker: Option<String>,
-    #[serde(rename = "MaxItems")]
     _max_items: Option<i32>,
 }
 

@@ -78,9 +78,7 @@ pub(super) async fn delete(
 pub(super) struct ListRolePoliciesRequest {
     role_name: Option<String>,
     /// Ignored: results are not paginated.
-    #[serde(rename = "Marker")]
     _marker: Option<String>,
-    #[serde(rename = "MaxItems")]
     _max_items: Option<i32>,
 }
 

@@ -26,9 +26,7 @@ operations! {
 #[serde(rename_all = "PascalCase", default)]
 struct OfUser {
     user_name: Option<String>,
-    #[serde(rename = "Marker")]
     _marker: Option<String>,
-    #[serde(rename = "MaxItems")]
     _max_items: Option<i32>,
 }
 
@@ -72,11 +70,8 @@ nothing! {
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 struct ListVirtualMFADevicesRequest {
-    #[serde(rename = "AssignmentStatus")]
     _assignment_status: Option<String>,
-    #[serde(rename = "Marker")]
     _marker: Option<String>,
-    #[serde(rename = "MaxItems")]
     _max_items: Option<i32>,
 }
 

@@ -85,9 +85,7 @@ pub(super) async fn delete_policy(
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct ListUserPoliciesRequest {
     pub(super) user_name: Option<String>,
-    #[serde(rename = "Marker")]
     _marker: Option<String>,
-    #[serde(rename = "MaxItems")]
     _max_items: Option<i32>,
 }
 

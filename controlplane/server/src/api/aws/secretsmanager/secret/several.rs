@@ -86,7 +86,6 @@ struct ListSecretVersionIdsRequest {
     secret_id: Option<String>,
     include_deprecated: Option<bool>,
     /// Ignored: a secret has few versions, so results are not paginated.
-    #[serde(rename = "MaxResults")]
     _max_results: Option<i32>,
 }
 
