@@ -15,6 +15,7 @@ use roadstead_core::state::service::scaling::service_of;
 use roadstead_core::{ClusterState, Exception, Timestamp};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use crate::api::aws::Nothing;
 use crate::api::aws::tags::{Tagged, tag_handlers};
@@ -109,16 +110,7 @@ struct RegisterScalableTargetRequest {
     tags: TagMap,
 }
 
-#[derive(Debug, Serialize)]
-struct RegisterScalableTargetResponse {
-    #[serde(rename = "ScalableTargetARN")]
-    arn: String,
-}
-
-async fn register(
-    api: &Api,
-    request: RegisterScalableTargetRequest,
-) -> Result<RegisterScalableTargetResponse, ApiError> {
+async fn register(api: &Api, request: RegisterScalableTargetRequest) -> Result<Value, ApiError> {
     check(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
@@ -162,9 +154,7 @@ async fn register(
     if request.min_capacity.or(request.max_capacity).is_some() {
         enforce_bounds(api, &state, &resource).await?;
     }
-    Ok(RegisterScalableTargetResponse {
-        arn: arn(&state, &resource),
-    })
+    Ok(json!({"ScalableTargetARN": arn(&state, &resource)}))
 }
 
 async fn enforce_bounds(api: &Api, state: &ClusterState, resource: &str) -> Result<(), ApiError> {
@@ -228,16 +218,7 @@ struct ScalableTargetDescription {
     arn: String,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct DescribeScalableTargetsResponse {
-    scalable_targets: Vec<ScalableTargetDescription>,
-}
-
-async fn describe(
-    api: &Api,
-    request: DescribeScalableTargetsRequest,
-) -> Result<DescribeScalableTargetsResponse, ApiError> {
+async fn describe(api: &Api, request: DescribeScalableTargetsRequest) -> Result<Value, ApiError> {
     check(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
@@ -262,9 +243,7 @@ async fn describe(
         arn: arn(&state, &target.resource),
         resource_id: as_written(wanted, target.resource),
     });
-    Ok(DescribeScalableTargetsResponse {
-        scalable_targets: targets.collect(),
-    })
+    Ok(json!({"ScalableTargets": targets.collect::<Vec<_>>()}))
 }
 
 #[derive(Debug, Default, Deserialize)]

@@ -10,9 +10,10 @@ use roadstead_core::state::document::alarm::{Alarm, PutMetricAlarmRequest, arn};
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use crate::api::aws::tags::{Tagged, tag_handlers};
-use crate::api::aws::{Nothing, dashboard};
+use crate::api::aws::{Nothing, dashboard, without_nulls};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::tag::Tags;
@@ -134,19 +135,7 @@ struct MetricAlarm {
     state_transitioned_timestamp: f64,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct DescribeAlarmsResponse {
-    metric_alarms: Vec<MetricAlarm>,
-    composite_alarms: [(); 0],
-    #[serde(skip_serializing_if = "Option::is_none")]
-    next_token: Option<String>,
-}
-
-async fn describe(
-    api: &Api,
-    request: DescribeAlarmsRequest,
-) -> Result<DescribeAlarmsResponse, ApiError> {
+async fn describe(api: &Api, request: DescribeAlarmsRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let types = &request.alarm_types;
     let wanted = types.is_empty() || types.iter().any(|alarm_type| alarm_type == "MetricAlarm");
@@ -189,11 +178,11 @@ async fn describe(
     for alarm in &mut metric_alarms {
         call_url::describe(api, &mut alarm.said).await;
     }
-    Ok(DescribeAlarmsResponse {
-        metric_alarms,
-        composite_alarms: [],
-        next_token,
-    })
+    Ok(without_nulls(json!({
+        "MetricAlarms": metric_alarms,
+        "CompositeAlarms": [],
+        "NextToken": next_token,
+    })))
 }
 
 /// Keeps the requested page, and returns the token of the next one. Pages are sorted by name. Without `MaxRecords` a page has no

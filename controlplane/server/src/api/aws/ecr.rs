@@ -16,7 +16,7 @@ use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::document::repository::{Encryption, Exclusion, Repository, Scanning};
 use roadstead_core::state::registry::{RepositoryChange, unknown_repository};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::without_nulls;
 use crate::api::aws::tags::{Tagged, tag_handlers};
@@ -78,11 +78,6 @@ struct EcrRepositoryDescription {
     image_tag_mutability_exclusion_filters: Vec<Exclusion>,
     image_scanning_configuration: Scanning,
     encryption_configuration: Encryption,
-}
-
-#[derive(Debug, Serialize)]
-struct OneRepository {
-    repository: EcrRepositoryDescription,
 }
 
 fn told(state: &ClusterState, host: &str, repository: &Repository) -> EcrRepositoryDescription {
@@ -161,7 +156,7 @@ struct CreateRepositoryRequest {
     _registry_id: Option<String>,
 }
 
-async fn create(api: &Api, request: CreateRepositoryRequest) -> Result<OneRepository, ApiError> {
+async fn create(api: &Api, request: CreateRepositoryRequest) -> Result<Value, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?.to_owned();
     let mut repository = Repository {
         scanning: request.image_scanning_configuration.unwrap_or_default(),
@@ -181,9 +176,7 @@ async fn create(api: &Api, request: CreateRepositoryRequest) -> Result<OneReposi
     }
     let host = login::host(api, &state).await?;
     add(api, &repository).await?;
-    Ok(OneRepository {
-        repository: told(&state, &host, &repository),
-    })
+    Ok(json!({"repository": told(&state, &host, &repository)}))
 }
 
 /// Stores a new repository.
@@ -211,18 +204,7 @@ struct DescribeRepositoriesRequest {
     _registry_id: Option<String>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct DescribeRepositoriesResponse {
-    repositories: Vec<EcrRepositoryDescription>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    next_token: Option<String>,
-}
-
-async fn describe(
-    api: &Api,
-    request: DescribeRepositoriesRequest,
-) -> Result<DescribeRepositoriesResponse, ApiError> {
+async fn describe(api: &Api, request: DescribeRepositoriesRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let host = login::host(api, &state).await?;
     let (names, next_token) = if request.repository_names.is_empty() {
@@ -234,11 +216,13 @@ async fn describe(
         (request.repository_names, None)
     };
     let one = |name: &String| Ok(told(&state, &host, &found(&state, name)?));
-    let repositories = names.iter().map(one).collect::<Result<_, ApiError>>()?;
-    Ok(DescribeRepositoriesResponse {
-        repositories,
-        next_token,
-    })
+    let repositories = names
+        .iter()
+        .map(one)
+        .collect::<Result<Vec<_>, ApiError>>()?;
+    Ok(without_nulls(
+        json!({"repositories": repositories, "nextToken": next_token}),
+    ))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -249,7 +233,7 @@ struct DeleteRepositoryRequest {
     _registry_id: Option<String>,
 }
 
-async fn delete(api: &Api, request: DeleteRepositoryRequest) -> Result<OneRepository, ApiError> {
+async fn delete(api: &Api, request: DeleteRepositoryRequest) -> Result<Value, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let before = found(&*api.read().await?, name)?;
 
@@ -267,9 +251,7 @@ async fn delete(api: &Api, request: DeleteRepositoryRequest) -> Result<OneReposi
         })
         .await?;
     let host = login::host(api, &state).await?;
-    Ok(OneRepository {
-        repository: told(&state, &host, &before),
-    })
+    Ok(json!({"repository": told(&state, &host, &before)}))
 }
 
 #[derive(Debug, Default, Deserialize)]

@@ -11,6 +11,7 @@ use roadstead_client::with_causes;
 use roadstead_store::metrics::MetricsError;
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use crate::api::{Api, operations};
 use crate::error::ApiError;
@@ -59,13 +60,7 @@ struct ListMetricsRequest {
     recently_active: Option<String>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct ListMetricsResponse {
-    metrics: Vec<Metric>,
-}
-
-async fn list(api: &Api, request: ListMetricsRequest) -> Result<ListMetricsResponse, ApiError> {
+async fn list(api: &Api, request: ListMetricsRequest) -> Result<Value, ApiError> {
     let hours = match request.recently_active.as_deref() {
         None => 14 * 24,
         Some("PT3H") => 3,
@@ -96,9 +91,7 @@ async fn list(api: &Api, request: ListMetricsRequest) -> Result<ListMetricsRespo
                 .map(|(name, value)| Dimension { name, value })
                 .collect(),
         });
-        Ok(ListMetricsResponse {
-            metrics: metrics.collect(),
-        })
+        Ok(json!({"Metrics": metrics.collect::<Vec<_>>()}))
     });
     listed.await
 }

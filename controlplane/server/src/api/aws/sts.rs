@@ -8,6 +8,7 @@ use roadstead_core::state::principal::{Principal, Session};
 use roadstead_core::state::role::Role;
 use roadstead_wire::{ErrorKind, Fault};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use tracing::info;
 
 use crate::access::policies::trust;
@@ -36,24 +37,16 @@ const MAX_POLICY_BYTES: usize = 2048;
 #[serde(default)]
 struct GetCallerIdentityRequest {}
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct GetCallerIdentityResponse {
-    user_id: String,
-    account: String,
-    arn: String,
-}
-
 async fn get_caller_identity(
     api: &Api,
     _request: GetCallerIdentityRequest,
-) -> Result<GetCallerIdentityResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let state = api.read().await?;
-    Ok(GetCallerIdentityResponse {
-        account: state.identity.account.clone(),
-        arn: api.context.caller.arn(&state),
-        user_id: api.context.caller.id(),
-    })
+    Ok(json!({
+        "Account": state.identity.account,
+        "Arn": api.context.caller.arn(&state),
+        "UserId": api.context.caller.id(),
+    }))
 }
 
 #[derive(Debug, Default, Deserialize)]

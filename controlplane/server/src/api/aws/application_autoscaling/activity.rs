@@ -6,10 +6,12 @@ use roadstead_core::ClusterState;
 use roadstead_core::id::ServiceId;
 use roadstead_core::state::service::scaling::{ActivityEnd, ScalingActivity};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::resource_id::ResourceId;
 use super::{DIMENSION, NAMESPACE, check, invalid};
 use crate::api::Api;
+use crate::api::aws::without_nulls;
 use crate::convert::seconds;
 use crate::error::ApiError;
 
@@ -43,18 +45,10 @@ struct ScalingActivityDescription {
     status_message: String,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct DescribeScalingActivitiesResponse {
-    scaling_activities: Vec<ScalingActivityDescription>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    next_token: Option<String>,
-}
-
 pub(super) async fn describe(
     api: &Api,
     request: DescribeScalingActivitiesRequest,
-) -> Result<DescribeScalingActivitiesResponse, ApiError> {
+) -> Result<Value, ApiError> {
     check(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
@@ -86,14 +80,14 @@ pub(super) async fn describe(
         }
     }
     found.sort_by_key(|(_, activity)| Reverse(activity.id));
-    Ok(DescribeScalingActivitiesResponse {
-        scaling_activities: found
+    Ok(without_nulls(json!({
+        "ScalingActivities": found
             .iter()
             .take(size)
             .map(|(id, activity)| described(&state, id, activity))
-            .collect(),
-        next_token: found.get(size).map(|(_, activity)| activity.id.to_string()),
-    })
+            .collect::<Vec<_>>(),
+        "NextToken": found.get(size).map(|(_, activity)| activity.id.to_string()),
+    })))
 }
 
 fn described(

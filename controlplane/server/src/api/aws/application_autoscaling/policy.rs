@@ -10,6 +10,7 @@ use roadstead_core::state::document::scaling_policy::{
     key,
 };
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::resource_id::{ResourceId, as_written, selects};
 use super::{DIMENSION, NAMESPACE, Nothing, ScalableTarget, check, invalid, missing};
@@ -55,18 +56,7 @@ pub(super) struct PutScalingPolicyRequest {
     target_tracking_scaling_policy_configuration: Option<TargetTrackingScalingPolicyConfiguration>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct PutScalingPolicyResponse {
-    #[serde(rename = "PolicyARN")]
-    arn: String,
-    alarms: Vec<AlarmName>,
-}
-
-pub(super) async fn put(
-    api: &Api,
-    request: PutScalingPolicyRequest,
-) -> Result<PutScalingPolicyResponse, ApiError> {
+pub(super) async fn put(api: &Api, request: PutScalingPolicyRequest) -> Result<Value, ApiError> {
     check(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
@@ -111,10 +101,10 @@ pub(super) async fn put(
     });
     let state = state.await?;
     let policy = document::find(&state, &key)?.ok_or_else(|| unknown(&name))?;
-    Ok(PutScalingPolicyResponse {
-        arn: arn(&state, &policy),
-        alarms: alarms_of(&state, &rules(&state)?, &policy),
-    })
+    Ok(json!({
+        "PolicyARN": arn(&state, &policy),
+        "Alarms": alarms_of(&state, &rules(&state)?, &policy),
+    }))
 }
 
 fn unknown(name: &str) -> ApiError {
@@ -151,16 +141,10 @@ struct ScalingPolicyDescription {
     creation_time: f64,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct DescribeScalingPoliciesResponse {
-    scaling_policies: Vec<ScalingPolicyDescription>,
-}
-
 pub(super) async fn describe(
     api: &Api,
     request: DescribeScalingPoliciesRequest,
-) -> Result<DescribeScalingPoliciesResponse, ApiError> {
+) -> Result<Value, ApiError> {
     check(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
@@ -184,9 +168,7 @@ pub(super) async fn describe(
         step_scaling_policy_configuration: policy.steps,
         creation_time: seconds(policy.created_at),
     });
-    Ok(DescribeScalingPoliciesResponse {
-        scaling_policies: policies.collect(),
-    })
+    Ok(json!({"ScalingPolicies": policies.collect::<Vec<_>>()}))
 }
 
 #[derive(Debug, Default, Deserialize)]

@@ -4,6 +4,7 @@ use roadstead_core::ClusterState;
 use roadstead_core::arn::name_id;
 use roadstead_core::state::document::scheduled_action::{ScalableTargetAction, ScheduledAction};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::resource_id::{ResourceId, as_written, selects};
 use super::{DIMENSION, NAMESPACE, Nothing, ScalableTarget, check, invalid, missing};
@@ -113,16 +114,10 @@ struct ScheduledActionDescription {
     creation_time: f64,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct DescribeScheduledActionsResponse {
-    scheduled_actions: Vec<ScheduledActionDescription>,
-}
-
 pub(super) async fn describe(
     api: &Api,
     request: DescribeScheduledActionsRequest,
-) -> Result<DescribeScheduledActionsResponse, ApiError> {
+) -> Result<Value, ApiError> {
     check(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
@@ -149,9 +144,7 @@ pub(super) async fn describe(
         scalable_target_action: action.action,
         creation_time: seconds(action.created_at),
     });
-    Ok(DescribeScheduledActionsResponse {
-        scheduled_actions: actions.collect(),
-    })
+    Ok(json!({"ScheduledActions": actions.collect::<Vec<_>>()}))
 }
 
 #[derive(Debug, Default, Deserialize)]

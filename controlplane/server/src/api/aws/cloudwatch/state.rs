@@ -3,9 +3,11 @@
 use roadstead_core::Rejection;
 use roadstead_core::state::alarm::{AlarmState, HistoryKind, Transition};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::{Alarm, MAX_NAMES, Nothing, check_owner, find};
 use crate::api::Api;
+use crate::api::aws::without_nulls;
 use crate::clock;
 use crate::convert::{named, seconds, within};
 use crate::error::ApiError;
@@ -122,19 +124,11 @@ struct AlarmHistoryItem {
     history_summary: String,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct DescribeAlarmHistoryResponse {
-    alarm_history_items: Vec<AlarmHistoryItem>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    next_token: Option<String>,
-}
-
 /// Lists the newest first.
 pub(super) async fn history(
     api: &Api,
     request: DescribeAlarmHistoryRequest,
-) -> Result<DescribeAlarmHistoryResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let size = request.max_records.unwrap_or(MAX_PAGE);
     if !(1..=MAX_PAGE).contains(&size) {
         return Err(Rejection::validation(format!("MaxRecords must be 1 to {MAX_PAGE}")).into());
@@ -175,10 +169,10 @@ pub(super) async fn history(
             history_item_type: kind(item.kind),
             history_summary: item.summary.clone(),
         });
-    Ok(DescribeAlarmHistoryResponse {
-        alarm_history_items: page.collect(),
-        next_token: (left > 0).then(|| left.to_string()),
-    })
+    Ok(without_nulls(json!({
+        "AlarmHistoryItems": page.collect::<Vec<_>>(),
+        "NextToken": (left > 0).then(|| left.to_string()),
+    })))
 }
 
 fn kind(kind: HistoryKind) -> &'static str {

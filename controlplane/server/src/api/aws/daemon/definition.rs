@@ -7,8 +7,10 @@ use roadstead_core::state::task_definition::{NewTaskDefinition, TaskDefinition};
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::ecs::{ContainerDefinition, RegisterTaskDefinitionRequest, Tag, Volume};
 use serde::{Deserialize, Serialize, Serializer, ser};
+use serde_json::{Value, json};
 
 use crate::api::aws::ecs::task_definition::checked;
+use crate::api::aws::without_nulls;
 use crate::api::page::{Item, PaginationParams, page};
 use crate::api::{Api, operations};
 use crate::clock;
@@ -86,7 +88,7 @@ fn as_daemon_containers<S: Serializer>(
 ) -> Result<S::Ok, S::Error> {
     let mut described = serde_json::to_value(containers).map_err(ser::Error::custom)?;
     let each = described.as_array_mut().into_iter().flatten();
-    for members in each.filter_map(serde_json::Value::as_object_mut) {
+    for members in each.filter_map(Value::as_object_mut) {
         members.remove("portMappings");
         members.remove("volumesFrom");
     }
@@ -134,16 +136,10 @@ fn one_of<'a>(
     }
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct DaemonDefinitionArnResponse {
-    daemon_task_definition_arn: Option<String>,
-}
-
 async fn register(
     api: &Api,
     request: RegisterDaemonTaskDefinitionRequest,
-) -> Result<DaemonDefinitionArnResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let mut content = content(request)?;
     content.resolve_file_systems(&*api.read().await?)?;
     let state = api
@@ -156,9 +152,7 @@ async fn register(
     let found = state
         .revisions(&content.family)
         .rfind(|definition| definition.content == content);
-    Ok(DaemonDefinitionArnResponse {
-        daemon_task_definition_arn: found.map(|definition| arn(&state, &definition.id)),
-    })
+    Ok(json!({"daemonTaskDefinitionArn": found.map(|definition| arn(&state, &definition.id))}))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -167,10 +161,7 @@ struct OneDefinitionRequest {
     daemon_task_definition: Option<String>,
 }
 
-async fn delete(
-    api: &Api,
-    request: OneDefinitionRequest,
-) -> Result<DaemonDefinitionArnResponse, ApiError> {
+async fn delete(api: &Api, request: OneDefinitionRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let reference = request.daemon_task_definition.as_deref();
     let (id, at) = (find(&state, reference)?.id.clone(), clock::now());
@@ -184,9 +175,7 @@ async fn delete(
     let deregister = Command::DeregisterTaskDefinition { id: id.clone(), at };
     api.write_all(vec![deregister, Command::DeleteTaskDefinition { id, at }])
         .await?;
-    Ok(DaemonDefinitionArnResponse {
-        daemon_task_definition_arn,
-    })
+    Ok(json!({"daemonTaskDefinitionArn": daemon_task_definition_arn}))
 }
 
 /// Lifecycle fields common to summaries and descriptions.
@@ -222,16 +211,7 @@ struct DaemonDefinitionDescription {
     life: DefinitionLifecycle,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct DescribeDaemonTaskDefinitionResponse {
-    daemon_task_definition: DaemonDefinitionDescription,
-}
-
-async fn describe(
-    api: &Api,
-    request: OneDefinitionRequest,
-) -> Result<DescribeDaemonTaskDefinitionResponse, ApiError> {
+async fn describe(api: &Api, request: OneDefinitionRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let found = find(&state, request.daemon_task_definition.as_deref())?;
     let ordinary = convert::to_proto(&state.arns(), found);
@@ -253,9 +233,7 @@ async fn describe(
         },
         life: life(found),
     };
-    Ok(DescribeDaemonTaskDefinitionResponse {
-        daemon_task_definition,
-    })
+    Ok(json!({"daemonTaskDefinition": daemon_task_definition}))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -277,18 +255,7 @@ struct Summary {
     life: DefinitionLifecycle,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct ListDaemonTaskDefinitionsResponse {
-    daemon_task_definitions: Vec<Summary>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    next_token: Option<String>,
-}
-
-async fn list(
-    api: &Api,
-    request: ListDaemonTaskDefinitionsRequest,
-) -> Result<ListDaemonTaskDefinitionsResponse, ApiError> {
+async fn list(api: &Api, request: ListDaemonTaskDefinitionsRequest) -> Result<Value, ApiError> {
     let status = one_of(
         request.status.as_deref(),
         "status",
@@ -337,8 +304,8 @@ async fn list(
             arn,
         })
     });
-    Ok(ListDaemonTaskDefinitionsResponse {
-        daemon_task_definitions: summaries.collect::<Result<_, Rejection>>()?,
-        next_token,
-    })
+    Ok(without_nulls(json!({
+        "daemonTaskDefinitions": summaries.collect::<Result<Vec<_>, Rejection>>()?,
+        "nextToken": next_token,
+    })))
 }

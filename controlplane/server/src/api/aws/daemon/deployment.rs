@@ -5,10 +5,12 @@ use roadstead_core::state::service::{
     Deployment, ManagedDaemon, RolloutState, Service, ServiceSpec,
 };
 use roadstead_core::{ClusterState, arn};
-use roadstead_proto::ecs::{DaemonAlarmConfiguration, DaemonDeploymentConfiguration, Failure};
+use roadstead_proto::ecs::{DaemonAlarmConfiguration, DaemonDeploymentConfiguration};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::{DEPLOYMENT, REVISION, arn_within, daemon_arn, named, read};
+use crate::api::aws::without_nulls;
 use crate::api::page::{Item, PaginationParams, page};
 use crate::api::{Api, missing, operations};
 use crate::clock;
@@ -140,18 +142,7 @@ struct Summary {
     target_daemon_revision_arn: String,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct ListDaemonDeploymentsResponse {
-    daemon_deployments: Vec<Summary>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    next_token: Option<String>,
-}
-
-async fn list(
-    api: &Api,
-    request: ListDaemonDeploymentsRequest,
-) -> Result<ListDaemonDeploymentsResponse, ApiError> {
+async fn list(api: &Api, request: ListDaemonDeploymentsRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let (service, _) = super::find(&state, request.daemon_arn.as_deref())?;
     let wanted = all(service).filter(|entry| {
@@ -176,10 +167,10 @@ async fn list(
             target_daemon_revision_arn: revision,
         })
     });
-    Ok(ListDaemonDeploymentsResponse {
-        daemon_deployments: summaries.collect(),
-        next_token,
-    })
+    Ok(without_nulls(json!({
+        "daemonDeployments": summaries.collect::<Vec<_>>(),
+        "nextToken": next_token,
+    })))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -213,31 +204,21 @@ struct DaemonDeploymentDescription {
     deployment_configuration: DaemonDeploymentConfiguration,
 }
 
-#[derive(Debug, Default, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct DescribeDaemonDeploymentsResponse {
-    daemon_deployments: Vec<DaemonDeploymentDescription>,
-    failures: Vec<Failure>,
-}
-
-async fn describe(
-    api: &Api,
-    request: DescribeDaemonDeploymentsRequest,
-) -> Result<DescribeDaemonDeploymentsResponse, ApiError> {
+async fn describe(api: &Api, request: DescribeDaemonDeploymentsRequest) -> Result<Value, ApiError> {
     within(
         request.daemon_deployment_arns.len(),
         MAX_DESCRIBED,
         "daemonDeploymentArns",
     )?;
     let state = api.read().await?;
-    let mut response = DescribeDaemonDeploymentsResponse::default();
+    let (mut deployments, mut failures) = (Vec::new(), Vec::new());
     for arn in request.daemon_deployment_arns {
         match find(&state, DEPLOYMENT, &arn) {
-            Some(found) => response.daemon_deployments.push(described(&state, found)),
-            None => response.failures.push(missing(arn)),
+            Some(found) => deployments.push(described(&state, found)),
+            None => failures.push(missing(arn)),
         }
     }
-    Ok(response)
+    Ok(json!({"daemonDeployments": deployments, "failures": failures}))
 }
 
 fn described(state: &ClusterState, found: DaemonDeploymentRef<'_>) -> DaemonDeploymentDescription {

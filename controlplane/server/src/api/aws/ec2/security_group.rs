@@ -13,6 +13,7 @@ use roadstead_core::state::service::ServiceStatus;
 use roadstead_proto::ecs;
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::filter::{Filter, fits, of_tags};
 use super::tag::{Edit, TagSpecification};
@@ -79,18 +80,10 @@ pub(super) struct CreateSecurityGroupRequest {
     tag_specification: Vec<TagSpecification>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct CreateSecurityGroupResponse {
-    group_id: String,
-    security_group_arn: String,
-    tag_set: Vec<ecs::Tag>,
-}
-
 pub(super) async fn create(
     api: &Api,
     request: CreateSecurityGroupRequest,
-) -> Result<CreateSecurityGroupResponse, ApiError> {
+) -> Result<Value, ApiError> {
     required(&request.group_name, "GroupName")?;
     required(&request.group_description, "GroupDescription")?;
     let id = id::security_group();
@@ -117,11 +110,11 @@ pub(super) async fn create(
         }))
     });
     let arn = format!("security-group/{id}");
-    Ok(CreateSecurityGroupResponse {
-        security_group_arn: state.await?.arns().of("ec2", &arn),
-        group_id: id,
-        tag_set: Tags::print(&tags),
-    })
+    Ok(json!({
+        "securityGroupArn": state.await?.arns().of("ec2", &arn),
+        "groupId": id,
+        "tagSet": Tags::print::<Vec<ecs::Tag>>(&tags),
+    }))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -147,16 +140,10 @@ struct DescribedGroup {
     ip_permissions_egress: Vec<permission::PermissionDescription>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct DescribeSecurityGroupsResponse {
-    security_group_info: Vec<DescribedGroup>,
-}
-
 pub(super) async fn describe(
     api: &Api,
     request: DescribeSecurityGroupsRequest,
-) -> Result<DescribeSecurityGroupsResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let mut all = groups(&state)?;
     // As in AWS, `GroupName` refers to the default VPC.
@@ -203,9 +190,7 @@ pub(super) async fn describe(
             group_description: group.description,
         });
     }
-    Ok(DescribeSecurityGroupsResponse {
-        security_group_info: found,
-    })
+    Ok(json!({"securityGroupInfo": found}))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -215,18 +200,10 @@ pub(super) struct DeleteSecurityGroupRequest {
     group_name: Option<String>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct DeleteSecurityGroupResponse {
-    #[serde(rename = "return")]
-    done: bool,
-    group_id: String,
-}
-
 pub(super) async fn delete(
     api: &Api,
     request: DeleteSecurityGroupRequest,
-) -> Result<DeleteSecurityGroupResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let id = named(&*api.read().await?, request.group_id, request.group_name)?;
     let deleted = document::change(api, &id, |state, _: Option<SecurityGroup>| {
         if find(state, &id)?.ok_or_else(|| unknown(&id))?.name == DEFAULT {
@@ -242,10 +219,7 @@ pub(super) async fn delete(
         Ok(None)
     });
     deleted.await?;
-    Ok(DeleteSecurityGroupResponse {
-        done: true,
-        group_id: id,
-    })
+    Ok(json!({"return": true, "groupId": id}))
 }
 
 /// Returns the name of a resource that depends on the group, if any.

@@ -3,7 +3,8 @@
 
 use roadstead_core::Rejection;
 use roadstead_core::state::document::account_setting::Setting;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
+use serde_json::{Value, json};
 
 use crate::api::{Api, operations};
 use crate::convert::given;
@@ -34,11 +35,6 @@ const KNOWN: [(&str, &str); 11] = [
     ("taskLongArnFormat", "enabled"),
 ];
 
-#[derive(Debug, Serialize)]
-struct OneSetting {
-    setting: Setting,
-}
-
 fn root(api: &Api) -> String {
     format!("arn:aws:iam::{}:root", api.newest().identity.account)
 }
@@ -67,7 +63,7 @@ struct PutAccountSettingRequest {
     _principal_arn: Option<String>,
 }
 
-async fn put(api: &Api, request: PutAccountSettingRequest) -> Result<OneSetting, ApiError> {
+async fn put(api: &Api, request: PutAccountSettingRequest) -> Result<Value, ApiError> {
     let name = given(request.name.as_deref(), "name")?;
     let value = given(request.value.as_deref(), "value")?;
     let setting = Setting {
@@ -76,7 +72,7 @@ async fn put(api: &Api, request: PutAccountSettingRequest) -> Result<OneSetting,
     };
     let put = document::change(api, name, |_, _: Option<Setting>| Ok(Some(setting.clone())));
     put.await?;
-    Ok(OneSetting { setting })
+    Ok(json!({"setting": setting}))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -90,15 +86,7 @@ struct ListAccountSettingsRequest {
     _max_results: Option<i32>,
 }
 
-#[derive(Debug, Serialize)]
-struct ListAccountSettingsResponse {
-    settings: Vec<Setting>,
-}
-
-async fn list(
-    api: &Api,
-    request: ListAccountSettingsRequest,
-) -> Result<ListAccountSettingsResponse, ApiError> {
+async fn list(api: &Api, request: ListAccountSettingsRequest) -> Result<Value, ApiError> {
     let mut settings = document::readable::<Setting>(&*api.read().await?);
     if request.effective_settings.unwrap_or(false) {
         for (name, _) in KNOWN {
@@ -118,7 +106,7 @@ async fn list(
                 .as_ref()
                 .is_none_or(|value| setting.value == *value)
     });
-    Ok(ListAccountSettingsResponse { settings })
+    Ok(json!({"settings": settings}))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -128,9 +116,9 @@ struct DeleteAccountSettingRequest {
     _principal_arn: Option<String>,
 }
 
-async fn delete(api: &Api, request: DeleteAccountSettingRequest) -> Result<OneSetting, ApiError> {
+async fn delete(api: &Api, request: DeleteAccountSettingRequest) -> Result<Value, ApiError> {
     let name = given(request.name.as_deref(), "name")?;
     let setting = usual(api, name)?;
     document::change::<Setting>(api, name, |_, _| Ok(None)).await?;
-    Ok(OneSetting { setting })
+    Ok(json!({"setting": setting}))
 }

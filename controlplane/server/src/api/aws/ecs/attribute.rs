@@ -5,6 +5,7 @@ use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::{Command, Rejection};
 use roadstead_proto::ecs::{ClusterSetting, UpdateClusterRequest, UpdateClusterResponse};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::cluster;
 use crate::api::{Api, operations};
@@ -46,15 +47,7 @@ struct Attribute {
     target_id: String,
 }
 
-#[derive(Debug, Serialize)]
-struct ListAttributesResponse {
-    attributes: Vec<Attribute>,
-}
-
-async fn list(
-    api: &Api,
-    request: ListAttributesRequest,
-) -> Result<ListAttributesResponse, ApiError> {
+async fn list(api: &Api, request: ListAttributesRequest) -> Result<Value, ApiError> {
     if request.target_type.as_deref() != Some("container-instance") {
         return Err(Rejection::invalid("targetType must be container-instance.").into());
     }
@@ -81,9 +74,7 @@ async fn list(
         name.as_ref().is_none_or(|name| attribute.name == *name)
             && value.as_ref().is_none_or(|value| attribute.value == *value)
     });
-    Ok(ListAttributesResponse {
-        attributes: wanted.collect(),
-    })
+    Ok(json!({"attributes": wanted.collect::<Vec<_>>()}))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -100,7 +91,7 @@ struct DeleteAttributesRequest {
     attributes: Vec<Attribute>,
 }
 
-async fn put(api: &Api, request: PutAttributesRequest) -> Result<ListAttributesResponse, ApiError> {
+async fn put(api: &Api, request: PutAttributesRequest) -> Result<Value, ApiError> {
     change(
         api,
         request.cluster.as_deref(),
@@ -115,10 +106,7 @@ async fn put(api: &Api, request: PutAttributesRequest) -> Result<ListAttributesR
     .await
 }
 
-async fn remove(
-    api: &Api,
-    request: DeleteAttributesRequest,
-) -> Result<ListAttributesResponse, ApiError> {
+async fn remove(api: &Api, request: DeleteAttributesRequest) -> Result<Value, ApiError> {
     change(
         api,
         request.cluster.as_deref(),
@@ -137,7 +125,7 @@ async fn change(
     cluster: Option<&str>,
     attributes: Vec<Attribute>,
     decide: impl Fn(&Attribute) -> Change,
-) -> Result<ListAttributesResponse, ApiError> {
+) -> Result<Value, ApiError> {
     within(attributes.len(), MAX_AT_ONCE, "attributes")?;
     let cluster = name::cluster(cluster);
     let state = api.read().await?;
@@ -160,7 +148,7 @@ async fn change(
         });
     }
     api.write_all(commands).await?;
-    Ok(ListAttributesResponse { attributes })
+    Ok(json!({"attributes": attributes}))
 }
 
 #[derive(Debug, Default, Deserialize)]

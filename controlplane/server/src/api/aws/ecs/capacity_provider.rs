@@ -10,7 +10,7 @@ use roadstead_core::state::document::capacity_provider::{
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::ecs::{self, Failure};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 pub(in crate::api) use self::association::set_default_strategy;
 use crate::api::aws::tags::Tagged;
@@ -50,12 +50,6 @@ struct CapacityProviderDescription {
     cluster: Option<ClusterName>,
     r#type: &'static str,
     tags: Vec<ecs::Tag>,
-}
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct OneProvider {
-    capacity_provider: CapacityProviderDescription,
 }
 
 fn arn(api: &Api, name: &str) -> String {
@@ -154,10 +148,7 @@ struct CreateCapacityProviderRequest {
     tags: Vec<ecs::Tag>,
 }
 
-async fn create(
-    api: &Api,
-    request: CreateCapacityProviderRequest,
-) -> Result<OneProvider, ApiError> {
+async fn create(api: &Api, request: CreateCapacityProviderRequest) -> Result<Value, ApiError> {
     let name = given(request.name.as_deref(), "name")?;
     let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_-".contains(&byte);
     let is_taken = ["aws", "ecs", "fargate"]
@@ -195,9 +186,7 @@ async fn create(
         },
     );
     created.await?;
-    Ok(OneProvider {
-        capacity_provider: told(api, provider),
-    })
+    Ok(json!({"capacityProvider": told(api, provider)}))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -210,17 +199,7 @@ struct DescribeCapacityProvidersRequest {
     _max_results: Option<i32>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct DescribeCapacityProvidersResponse {
-    capacity_providers: Vec<CapacityProviderDescription>,
-    failures: Vec<Failure>,
-}
-
-async fn describe(
-    api: &Api,
-    request: DescribeCapacityProvidersRequest,
-) -> Result<DescribeCapacityProvidersResponse, ApiError> {
+async fn describe(api: &Api, request: DescribeCapacityProvidersRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let wanted: Vec<&str> = request
         .capacity_providers
@@ -244,12 +223,9 @@ async fn describe(
     }
     let is_stored = |name: &&str| all.iter().any(|provider| provider.name == **name);
     let failures = wanted.iter().filter(|name| !is_stored(name));
-    let failures = failures.map(|name| missing(arn(api, name))).collect();
+    let failures: Vec<Failure> = failures.map(|name| missing(arn(api, name))).collect();
     all.retain(|provider| wanted.is_empty() || wanted.contains(&provider.name.as_str()));
-    Ok(DescribeCapacityProvidersResponse {
-        capacity_providers: all,
-        failures,
-    })
+    Ok(json!({"capacityProviders": all, "failures": failures}))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -261,10 +237,7 @@ struct UpdateCapacityProviderRequest {
     auto_scaling_group_provider: Option<AutoScalingGroupProvider>,
 }
 
-async fn update(
-    api: &Api,
-    request: UpdateCapacityProviderRequest,
-) -> Result<OneProvider, ApiError> {
+async fn update(api: &Api, request: UpdateCapacityProviderRequest) -> Result<Value, ApiError> {
     let name = short(given(request.name.as_deref(), "name")?).to_owned();
     let has_group = request.auto_scaling_group_provider.is_some();
     let given = request.auto_scaling_group_provider.unwrap_or_default();
@@ -294,9 +267,7 @@ async fn update(
         Ok(Some(provider))
     });
     let provider = document::find(&*state.await?, &name)?.ok_or_else(|| unknown(&name))?;
-    Ok(OneProvider {
-        capacity_provider: told(api, provider),
-    })
+    Ok(json!({"capacityProvider": told(api, provider)}))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -306,10 +277,7 @@ struct DeleteCapacityProviderRequest {
     capacity_provider: Option<String>,
 }
 
-async fn delete(
-    api: &Api,
-    request: DeleteCapacityProviderRequest,
-) -> Result<OneProvider, ApiError> {
+async fn delete(api: &Api, request: DeleteCapacityProviderRequest) -> Result<Value, ApiError> {
     let name = short(given(
         request.capacity_provider.as_deref(),
         "capacityProvider",
@@ -333,10 +301,10 @@ async fn delete(
         }
     });
     deleted.await?;
-    Ok(OneProvider {
-        capacity_provider: CapacityProviderDescription {
+    Ok(json!({
+        "capacityProvider": CapacityProviderDescription {
             status: "INACTIVE",
             ..told(api, provider)
         },
-    })
+    }))
 }

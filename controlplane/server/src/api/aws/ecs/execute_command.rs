@@ -8,6 +8,7 @@ use roadstead_core::state::document::user;
 use roadstead_core::state::principal::Principal;
 use roadstead_core::{ClusterState, Rejection, Timestamp, msgpack};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::task;
 use crate::access::container::check_execute_is_enabled;
@@ -51,17 +52,6 @@ struct Session {
     token_value: String,
 }
 
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-struct ExecuteCommandResponse {
-    cluster_arn: String,
-    task_arn: String,
-    container_arn: String,
-    container_name: String,
-    interactive: bool,
-    session: Session,
-}
-
 /// The command that a token authorizes.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Allowed {
@@ -84,10 +74,7 @@ impl Allowed {
     }
 }
 
-async fn execute(
-    api: &Api,
-    request: ExecuteCommandRequest,
-) -> Result<ExecuteCommandResponse, ApiError> {
+async fn execute(api: &Api, request: ExecuteCommandRequest) -> Result<Value, ApiError> {
     let command = given(request.command.as_deref(), "command")?;
     if !request.interactive.unwrap_or(false) {
         return Err(Rejection::invalid("Interactive is the only mode supported currently.").into());
@@ -125,13 +112,13 @@ async fn execute(
     let content = msgpack::encode(&allowed).expect("a token can be written");
     let sealed = api.services.sealing.seal(NAME, &content).await?;
     let arns = state.arns();
-    Ok(ExecuteCommandResponse {
-        cluster_arn: arns.cluster(&task.cluster),
-        task_arn: arns.task(&task.cluster, &task.id),
-        container_arn: arns.container(&task.cluster, &task.id, &container),
-        container_name: container,
-        interactive: true,
-        session: Session {
+    Ok(json!({
+        "clusterArn": arns.cluster(&task.cluster),
+        "taskArn": arns.task(&task.cluster, &task.id),
+        "containerArn": arns.container(&task.cluster, &task.id, &container),
+        "containerName": container,
+        "interactive": true,
+        "session": Session {
             stream_url: format!(
                 "{}/v1/data-channel/{session_id}?role=publish_subscribe",
                 api.context.address
@@ -139,7 +126,7 @@ async fn execute(
             token_value: format!("{}.{}", sealed.with, URL_SAFE_NO_PAD.encode(sealed.bytes)),
             session_id,
         },
-    })
+    }))
 }
 
 /// Runs a plain command without a shell, because some images have none.

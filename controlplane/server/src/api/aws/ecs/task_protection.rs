@@ -7,6 +7,7 @@ use roadstead_core::state::task::Task;
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::ecs::Failure;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use crate::api::{Api, missing, operations};
 use crate::clock;
@@ -39,13 +40,6 @@ struct ProtectedTask {
     expiration_date: Option<f64>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct TaskProtections {
-    protected_tasks: Vec<ProtectedTask>,
-    failures: Vec<Failure>,
-}
-
 /// Resolves references to live service tasks, with a failure for every other reference.
 fn named(
     state: &ClusterState,
@@ -71,7 +65,7 @@ fn named(
     Ok((found, failures))
 }
 
-fn told(state: &ClusterState, tasks: &[TaskId], failures: Vec<Failure>) -> TaskProtections {
+fn told(state: &ClusterState, tasks: &[TaskId], failures: &[Failure]) -> Value {
     let now = clock::now();
     let one = |task: &Task| {
         let until = task.protection(now);
@@ -82,17 +76,14 @@ fn told(state: &ClusterState, tasks: &[TaskId], failures: Vec<Failure>) -> TaskP
         }
     };
     let tasks = tasks.iter().filter_map(|id| state.tasks.get(id));
-    TaskProtections {
-        protected_tasks: tasks.map(|task| one(task)).collect(),
-        failures,
-    }
+    json!({"protectedTasks": tasks.map(|task| one(task)).collect::<Vec<_>>(), "failures": failures})
 }
 
-async fn get(api: &Api, request: GetTaskProtectionRequest) -> Result<TaskProtections, ApiError> {
+async fn get(api: &Api, request: GetTaskProtectionRequest) -> Result<Value, ApiError> {
     within(request.tasks.len(), 100, "tasks")?;
     let state = api.read().await?;
     let (tasks, failures) = named(&state, request.cluster.as_deref(), &request.tasks)?;
-    Ok(told(&state, &tasks, failures))
+    Ok(told(&state, &tasks, &failures))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -104,10 +95,7 @@ struct UpdateTaskProtectionRequest {
     expires_in_minutes: Option<i32>,
 }
 
-async fn update(
-    api: &Api,
-    request: UpdateTaskProtectionRequest,
-) -> Result<TaskProtections, ApiError> {
+async fn update(api: &Api, request: UpdateTaskProtectionRequest) -> Result<Value, ApiError> {
     within(request.tasks.len(), 10, "tasks")?;
     let minutes = request.expires_in_minutes.unwrap_or(USUAL_MINUTES);
     if !(1..=MAX_MINUTES).contains(&minutes) {
@@ -122,7 +110,7 @@ async fn update(
         .unwrap_or(false)
         .then_some(length);
     failures.extend(protect(api, &mut tasks, length).await?);
-    Ok(told(&api.newest(), &tasks, failures))
+    Ok(told(&api.newest(), &tasks, &failures))
 }
 
 /// Protects tasks for `length`, or ends their protection. Removes the blocked tasks from `tasks`, and returns their failures.

@@ -3,6 +3,7 @@
 use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::{Rejection, arn};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use crate::api::Api;
 use crate::api::aws::Nothing;
@@ -23,16 +24,7 @@ struct TagDescription {
     tags: Vec<Tag>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct DescribeTagsResponse {
-    tag_descriptions: Vec<TagDescription>,
-}
-
-pub(super) async fn describe(
-    api: &Api,
-    request: DescribeTagsRequest,
-) -> Result<DescribeTagsResponse, ApiError> {
+pub(super) async fn describe(api: &Api, request: DescribeTagsRequest) -> Result<Value, ApiError> {
     within(request.resource_arns.len(), 20, "ResourceArns")?;
     let state = api.read().await?;
     let one = |arn: String| {
@@ -42,9 +34,7 @@ pub(super) async fn describe(
         })
     };
     let described = request.resource_arns.into_iter().map(one);
-    Ok(DescribeTagsResponse {
-        tag_descriptions: described.collect::<Result<_, Rejection>>()?,
-    })
+    Ok(json!({"TagDescriptions": described.collect::<Result<Vec<_>, Rejection>>()?}))
 }
 
 #[derive(Debug, Default, Deserialize)]

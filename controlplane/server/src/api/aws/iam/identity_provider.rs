@@ -7,9 +7,10 @@ use roadstead_core::state::document::identity_provider::Provider;
 use roadstead_core::{ClusterState, Exception, Rejection};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
-use crate::api::aws::Nothing;
 use crate::api::aws::tags::{Tagged, tag_handlers};
+use crate::api::aws::{Nothing, without_nulls};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::tag::{Tag, Tags};
@@ -116,19 +117,7 @@ struct CreateOpenIDConnectProviderRequest {
     tags: Tags,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct CreateOpenIDConnectProviderResponse {
-    #[serde(rename = "OpenIDConnectProviderArn")]
-    arn: String,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    tags: Vec<Tag>,
-}
-
-async fn create(
-    api: &Api,
-    request: CreateOpenIDConnectProviderRequest,
-) -> Result<CreateOpenIDConnectProviderResponse, ApiError> {
+async fn create(api: &Api, request: CreateOpenIDConnectProviderRequest) -> Result<Value, ApiError> {
     let given = given(request.url.as_deref(), "Url")?;
     let url = given
         .strip_prefix("https://")
@@ -152,10 +141,11 @@ async fn create(
             Err(Rejection::new(Exception::EntityAlreadyExists, text).into())
         }
     });
-    Ok(CreateOpenIDConnectProviderResponse {
-        arn: arn(&*state.await?, url),
-        tags: Tags::print(&provider.tags),
-    })
+    let tags: Vec<Tag> = Tags::print(&provider.tags);
+    Ok(without_nulls(json!({
+        "OpenIDConnectProviderArn": arn(&*state.await?, url),
+        "Tags": (!tags.is_empty()).then_some(tags),
+    })))
 }
 
 fn check(provider: &Provider) -> Result<(), Rejection> {
@@ -173,29 +163,15 @@ struct GetOpenIDConnectProviderRequest {
     arn: Option<String>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct GetOpenIDConnectProviderResponse {
-    url: String,
-    #[serde(rename = "ClientIDList")]
-    client_ids: Vec<String>,
-    thumbprint_list: Vec<String>,
-    create_date: String,
-    tags: Vec<Tag>,
-}
-
-async fn get(
-    api: &Api,
-    request: GetOpenIDConnectProviderRequest,
-) -> Result<GetOpenIDConnectProviderResponse, ApiError> {
+async fn get(api: &Api, request: GetOpenIDConnectProviderRequest) -> Result<Value, ApiError> {
     let provider = find(&*api.read().await?, request.arn.as_deref())?;
-    Ok(GetOpenIDConnectProviderResponse {
-        url: provider.url,
-        client_ids: provider.clients,
-        thumbprint_list: provider.thumbprints,
-        create_date: date(provider.created_at),
-        tags: Tags::print(&provider.tags),
-    })
+    Ok(json!({
+        "Url": provider.url,
+        "ClientIDList": provider.clients,
+        "ThumbprintList": provider.thumbprints,
+        "CreateDate": date(provider.created_at),
+        "Tags": Tags::print::<Vec<Tag>>(&provider.tags),
+    }))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -208,24 +184,13 @@ struct Entry {
     arn: String,
 }
 
-#[derive(Debug, Serialize)]
-struct ListOpenIDConnectProvidersResponse {
-    #[serde(rename = "OpenIDConnectProviderList")]
-    providers: Vec<Entry>,
-}
-
-async fn list(
-    api: &Api,
-    _request: ListOpenIDConnectProvidersRequest,
-) -> Result<ListOpenIDConnectProvidersResponse, ApiError> {
+async fn list(api: &Api, _request: ListOpenIDConnectProvidersRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let urls = state.documents_of(DocumentKind::IdentityProvider);
     let entry = |(url, _): (&str, &str)| Entry {
         arn: arn(&state, url),
     };
-    Ok(ListOpenIDConnectProvidersResponse {
-        providers: urls.map(entry).collect(),
-    })
+    Ok(json!({"OpenIDConnectProviderList": urls.map(entry).collect::<Vec<_>>()}))
 }
 
 async fn change(

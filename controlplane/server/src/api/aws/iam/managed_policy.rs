@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use roadstead_core::state::document::managed_policy::{ManagedPolicy, arn_of, short};
 use roadstead_core::{ClusterState, Exception, Rejection, Timestamp};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{policy_document, user};
 use crate::access::policies::{self, of_aws};
@@ -59,23 +59,13 @@ struct AttachedPolicy {
     policy_arn: String,
 }
 
-/// The policies attached to a role or user.
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct Attached {
-    attached_policies: Vec<AttachedPolicy>,
-    is_truncated: bool,
-}
-
-pub(super) fn attached(arns: &BTreeSet<String>) -> Attached {
+/// Describes the policies attached to a role or user.
+pub(super) fn attached(arns: &BTreeSet<String>) -> Value {
     let one = |arn: &String| AttachedPolicy {
         policy_name: short(arn).to_owned(),
         policy_arn: arn.clone(),
     };
-    Attached {
-        attached_policies: arns.iter().map(one).collect(),
-        is_truncated: false,
-    }
+    json!({"AttachedPolicies": arns.iter().map(one).collect::<Vec<_>>(), "IsTruncated": false})
 }
 
 #[derive(Debug, Serialize)]
@@ -96,12 +86,6 @@ struct PolicyDescription {
     tags: Vec<Tag>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct OnePolicy {
-    policy: PolicyDescription,
-}
-
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 struct ListEntitiesForPolicyRequest {
@@ -112,7 +96,7 @@ struct ListEntitiesForPolicyRequest {
 async fn list_entities(
     api: &Api,
     request: ListEntitiesForPolicyRequest,
-) -> Result<serde_json::Value, ApiError> {
+) -> Result<Value, ApiError> {
     let (state, arn) = (api.read().await?, &request.policy_arn);
     check_policy_exists(&state, arn)?;
     let includes = |kind: &str| {
@@ -229,7 +213,7 @@ fn checked(text: Option<String>) -> Result<String, Rejection> {
     Ok(text)
 }
 
-async fn create(api: &Api, request: CreatePolicyRequest) -> Result<OnePolicy, ApiError> {
+async fn create(api: &Api, request: CreatePolicyRequest) -> Result<Value, ApiError> {
     let name = given(request.policy_name.as_deref(), "PolicyName")?;
     let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
     if name.len() > 128 || !name.bytes().all(letter) {
@@ -257,7 +241,7 @@ async fn create(api: &Api, request: CreatePolicyRequest) -> Result<OnePolicy, Ap
         }
     });
     let policy = told(&*state.await?, policy);
-    Ok(OnePolicy { policy })
+    Ok(json!({"Policy": policy}))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -266,7 +250,7 @@ struct GetPolicyRequest {
     policy_arn: Option<String>,
 }
 
-async fn get(api: &Api, request: GetPolicyRequest) -> Result<OnePolicy, ApiError> {
+async fn get(api: &Api, request: GetPolicyRequest) -> Result<Value, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     let state = api.read().await?;
     let policy = if arn.starts_with(of_aws::PREFIX) {
@@ -275,7 +259,7 @@ async fn get(api: &Api, request: GetPolicyRequest) -> Result<OnePolicy, ApiError
     } else {
         told(&state, found(&state, arn)?)
     };
-    Ok(OnePolicy { policy })
+    Ok(json!({"Policy": policy}))
 }
 
 /// Results are not paginated.
@@ -289,14 +273,7 @@ struct ListPoliciesRequest {
     _max_items: Option<i32>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct ListPoliciesResponse {
-    policies: Vec<PolicyDescription>,
-    is_truncated: bool,
-}
-
-async fn list(api: &Api, request: ListPoliciesRequest) -> Result<ListPoliciesResponse, ApiError> {
+async fn list(api: &Api, request: ListPoliciesRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let scope = request.scope.unwrap_or_else(|| "All".to_owned());
     let mut policies: Vec<PolicyDescription> = document::readable(&state)
@@ -314,10 +291,7 @@ async fn list(api: &Api, request: ListPoliciesRequest) -> Result<ListPoliciesRes
     policies.retain(|policy| {
         policy.path.starts_with(&prefix) && (!only_attached || policy.attachment_count > 0)
     });
-    Ok(ListPoliciesResponse {
-        policies,
-        is_truncated: false,
-    })
+    Ok(json!({"Policies": policies, "IsTruncated": false}))
 }
 
 type DeletePolicyRequest = GetPolicyRequest;

@@ -9,6 +9,7 @@ use roadstead_core::id::RoleName;
 use roadstead_core::state::role::{Role as Kept, RoleChange};
 use roadstead_core::{ClusterState, Command, Rejection};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::{boundary, policy_document};
 use crate::api::aws::Nothing;
@@ -61,15 +62,9 @@ pub(super) struct Role {
     description: Option<String>,
     max_session_duration: u32,
     #[serde(skip_serializing_if = "Option::is_none")]
-    permissions_boundary: Option<serde_json::Value>,
+    permissions_boundary: Option<Value>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     tags: Vec<Tag>,
-}
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct OneRole {
-    role: Role,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -84,7 +79,7 @@ pub(super) struct CreateRoleRequest {
     tags: Tags,
 }
 
-async fn create(api: &Api, request: CreateRoleRequest) -> Result<OneRole, ApiError> {
+async fn create(api: &Api, request: CreateRoleRequest) -> Result<Value, ApiError> {
     let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
     let path = request.path.filter(|path| !path.is_empty());
     let path = path.unwrap_or_else(|| "/".to_owned());
@@ -114,7 +109,7 @@ pub(super) struct GetRoleRequest {
     pub(super) role_name: Option<String>,
 }
 
-async fn get(api: &Api, request: GetRoleRequest) -> Result<OneRole, ApiError> {
+async fn get(api: &Api, request: GetRoleRequest) -> Result<Value, ApiError> {
     let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
     found(&*api.read().await?, &name)
 }
@@ -142,7 +137,7 @@ pub(super) struct UpdateRoleDescriptionRequest {
     description: Option<String>,
 }
 
-async fn describe(api: &Api, request: UpdateRoleDescriptionRequest) -> Result<OneRole, ApiError> {
+async fn describe(api: &Api, request: UpdateRoleDescriptionRequest) -> Result<Value, ApiError> {
     let change = RoleChange::Describe {
         description: Some(request.description.unwrap_or_default()),
         max_session_seconds: None,
@@ -187,15 +182,7 @@ pub(super) struct ListRolesRequest {
     max_items: Option<i32>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct ListRolesResponse {
-    roles: Vec<Role>,
-    is_truncated: bool,
-    marker: Option<String>,
-}
-
-async fn list(api: &Api, request: ListRolesRequest) -> Result<ListRolesResponse, ApiError> {
+async fn list(api: &Api, request: ListRolesRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let max = request.max_items.unwrap_or(100).clamp(1, 1000);
     let max = usize::try_from(max).unwrap_or(1);
@@ -216,11 +203,7 @@ async fn list(api: &Api, request: ListRolesRequest) -> Result<ListRolesResponse,
         .collect();
     let is_truncated = roles.next().is_some();
     let last = page.last().map(|role| role.role_name.clone());
-    Ok(ListRolesResponse {
-        roles: page,
-        is_truncated,
-        marker: last.filter(|_| is_truncated),
-    })
+    Ok(json!({"Roles": page, "IsTruncated": is_truncated, "Marker": last.filter(|_| is_truncated)}))
 }
 
 tag_handlers!(tagged, "RoleName", Vec<Tag>);
@@ -249,9 +232,9 @@ pub(super) async fn changed(
     Ok(Nothing {})
 }
 
-fn found(state: &ClusterState, name: &RoleName) -> Result<OneRole, ApiError> {
+fn found(state: &ClusterState, name: &RoleName) -> Result<Value, ApiError> {
     let role = told(state, state.role(name)?);
-    Ok(OneRole { role })
+    Ok(json!({"Role": role}))
 }
 
 pub(super) fn told(state: &ClusterState, role: &Kept) -> Role {

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use roadstead_core::state::document::user::{is_valid_name, stored_name};
 use roadstead_core::{ClusterState, Exception, Rejection, Timestamp};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::boundary;
 use crate::api::aws::Nothing;
@@ -64,15 +65,9 @@ struct UserDescription {
     arn: String,
     create_date: String,
     #[serde(skip_serializing_if = "Option::is_none")]
-    permissions_boundary: Option<serde_json::Value>,
+    permissions_boundary: Option<Value>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     tags: Vec<Tag>,
-}
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct OneUser {
-    user: UserDescription,
 }
 
 fn told(state: &ClusterState, user: User) -> UserDescription {
@@ -127,7 +122,7 @@ struct CreateUserRequest {
     tags: Tags,
 }
 
-async fn create(api: &Api, request: CreateUserRequest) -> Result<OneUser, ApiError> {
+async fn create(api: &Api, request: CreateUserRequest) -> Result<Value, ApiError> {
     let name = given(request.user_name.as_deref(), "UserName")?;
     let tags = request.tags.checked()?;
     let boundary = boundary::checked(api, request.permissions_boundary).await?;
@@ -146,7 +141,7 @@ async fn create(api: &Api, request: CreateUserRequest) -> Result<OneUser, ApiErr
     });
     let state = state.await?;
     let user = told(&state, found(&state, name)?);
-    Ok(OneUser { user })
+    Ok(json!({"User": user}))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -179,7 +174,7 @@ pub(super) struct GetUserRequest {
 }
 
 /// Defaults to the caller, which need not exist as an IAM user.
-async fn get(api: &Api, request: GetUserRequest) -> Result<OneUser, ApiError> {
+async fn get(api: &Api, request: GetUserRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let own = api.context.caller.name();
     let name = request.user_name.as_deref().unwrap_or(own);
@@ -196,7 +191,7 @@ async fn get(api: &Api, request: GetUserRequest) -> Result<OneUser, ApiError> {
         },
         None => return Err(unknown(name)),
     };
-    Ok(OneUser { user })
+    Ok(json!({"User": user}))
 }
 
 /// Results are not paginated.
@@ -208,22 +203,15 @@ struct ListUsersRequest {
     _max_items: Option<i32>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct ListUsersResponse {
-    users: Vec<UserDescription>,
-    is_truncated: bool,
-}
-
-async fn list(api: &Api, request: ListUsersRequest) -> Result<ListUsersResponse, ApiError> {
+async fn list(api: &Api, request: ListUsersRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let prefix = request.path_prefix.unwrap_or_default();
     let users = document::readable::<User>(&state).into_iter();
     let users = users.filter(|user| user.path.starts_with(&prefix));
-    Ok(ListUsersResponse {
-        users: users.map(|user| told(&state, user)).collect(),
-        is_truncated: false,
-    })
+    Ok(json!({
+        "Users": users.map(|user| told(&state, user)).collect::<Vec<_>>(),
+        "IsTruncated": false,
+    }))
 }
 
 type DeleteUserRequest = GetUserRequest;
@@ -257,23 +245,10 @@ pub(super) fn tagged(state: &ClusterState, name: &str) -> Result<Tagged, ApiErro
 type ListGroupsForUserRequest = policy::ListUserPoliciesRequest;
 
 /// Always empty: groups are not supported.
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct ListGroupsForUserResponse {
-    groups: [(); 0],
-    is_truncated: bool,
-}
-
-async fn list_groups(
-    api: &Api,
-    request: ListGroupsForUserRequest,
-) -> Result<ListGroupsForUserResponse, ApiError> {
+async fn list_groups(api: &Api, request: ListGroupsForUserRequest) -> Result<Value, ApiError> {
     let name = given(request.user_name.as_deref(), "UserName")?;
     found(&*api.read().await?, name)?;
-    Ok(ListGroupsForUserResponse {
-        groups: [],
-        is_truncated: false,
-    })
+    Ok(json!({"Groups": [], "IsTruncated": false}))
 }
 
 /// Returns a user without permissions.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use roadstead_store::metrics::Tier;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::math::{Math, Scope, Source};
 use super::search::Search;
@@ -325,13 +326,6 @@ pub(super) struct GetMetricStatisticsRequest {
     unit: Option<String>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct GetMetricStatisticsResponse {
-    label: String,
-    datapoints: Vec<Datapoint>,
-}
-
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct Datapoint {
@@ -346,7 +340,7 @@ struct Datapoint {
 pub(super) async fn statistics(
     api: &Api,
     request: GetMetricStatisticsRequest,
-) -> Result<GetMetricStatisticsResponse, ApiError> {
+) -> Result<Value, ApiError> {
     at_most(request.statistics.len(), 5, "Statistics")?;
     at_most(request.extended_statistics.len(), 10, "ExtendedStatistics")?;
     let names = [request.statistics, request.extended_statistics].concat();
@@ -388,10 +382,10 @@ pub(super) async fn statistics(
             values.insert(name.clone(), point.value);
         }
     }
-    Ok(GetMetricStatisticsResponse {
-        label: metric.metric_name,
-        datapoints: datapoints.into_values().collect(),
-    })
+    Ok(json!({
+        "Label": metric.metric_name,
+        "Datapoints": datapoints.into_values().collect::<Vec<_>>(),
+    }))
 }
 
 fn range(start: &str, end: &str) -> Result<Range<u64>, ApiError> {

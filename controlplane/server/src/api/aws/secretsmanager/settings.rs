@@ -8,11 +8,12 @@ use roadstead_core::state::secret::{Secret, SecretProtection};
 use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::secretsmanager::PutSecretValueRequest;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
+use serde_json::{Value, json};
 
 use super::secret;
-use crate::api::aws::kms;
 use crate::api::aws::tags::{Tagged, tag_handlers};
+use crate::api::aws::{kms, without_nulls};
 use crate::api::{Api, operations};
 use crate::convert::tag::Tag;
 use crate::error::ApiError;
@@ -39,17 +40,7 @@ struct UpdateSecretRequest {
     secret_binary: Option<String>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct UpdateSecretResponse {
-    #[serde(rename = "ARN")]
-    arn: String,
-    name: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    version_id: Option<String>,
-}
-
-async fn update(api: &Api, request: UpdateSecretRequest) -> Result<UpdateSecretResponse, ApiError> {
+async fn update(api: &Api, request: UpdateSecretRequest) -> Result<Value, ApiError> {
     let secret_binary = request
         .secret_binary
         .map(|text| BASE64_STANDARD.decode(text));
@@ -87,11 +78,11 @@ async fn update(api: &Api, request: UpdateSecretRequest) -> Result<UpdateSecretR
         };
         version_id = secret::put_value(api, put).await?.version_id;
     }
-    Ok(UpdateSecretResponse {
-        arn: state.arns().secret(&name),
-        name: name.to_string(),
-        version_id,
-    })
+    Ok(without_nulls(json!({
+        "ARN": state.arns().secret(&name),
+        "Name": name.to_string(),
+        "VersionId": version_id,
+    })))
 }
 
 /// Re-encrypts the staged versions, except those whose key no longer exists.

@@ -17,7 +17,7 @@ use roadstead_proto::ssm::{
     DescribeParametersResponse, GetParameterRequest, GetParameterResponse, GetParametersRequest,
     GetParametersResponse, PutParameterRequest, PutParameterResponse,
 };
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::api::Api;
@@ -203,18 +203,10 @@ pub(super) struct GetParametersByPathRequest {
     next_token: Option<String>,
 }
 
-#[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct GetParametersByPathResponse {
-    parameters: Vec<ssm::Parameter>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    next_token: Option<String>,
-}
-
 pub(super) async fn get_by_path(
     api: &Api,
     request: GetParametersByPathRequest,
-) -> Result<GetParametersByPathResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let path = request.path.unwrap_or_default();
     if !path.starts_with('/') {
         return Err(Rejection::validation("Path must begin with a slash.").into());
@@ -233,10 +225,9 @@ pub(super) async fn get_by_path(
         let parameter = state.parameter(&name)?;
         parameters.push(open(api, &state, &name, parameter, decrypt).await?);
     }
-    Ok(GetParametersByPathResponse {
-        parameters,
-        next_token,
-    })
+    Ok(without_nulls(
+        json!({"Parameters": parameters, "NextToken": next_token}),
+    ))
 }
 
 #[derive(Debug, Default, Deserialize)]

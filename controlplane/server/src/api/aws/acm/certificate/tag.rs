@@ -3,11 +3,11 @@
 
 use roadstead_core::ClusterState;
 use roadstead_core::state::tagged::TaggedResource;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::api::aws::Nothing;
 use crate::api::aws::tags::{self, Tagged};
+use crate::api::aws::{Nothing, without_nulls};
 use crate::api::{Api, operations};
 use crate::convert::name;
 use crate::convert::tag::{Tag, TagChange, Tags};
@@ -28,20 +28,9 @@ struct GetCertificateRequest {
     certificate_arn: Option<String>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct GetCertificateResponse {
-    certificate: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    certificate_chain: Option<String>,
-}
-
 const END: &str = "-----END CERTIFICATE-----";
 
-async fn get(
-    api: &Api,
-    request: GetCertificateRequest,
-) -> Result<GetCertificateResponse, ApiError> {
+async fn get(api: &Api, request: GetCertificateRequest) -> Result<Value, ApiError> {
     let id = name::certificate(request.certificate_arn.as_deref())?;
     let state = api.read().await?;
     let chain = &state.certificate(&id)?.chain;
@@ -49,10 +38,10 @@ async fn get(
     let own = chain.find(END).map_or(chain.len(), |at| at + END.len());
     let (own, authorities) = chain.split_at(own);
     let authorities = authorities.trim_start();
-    Ok(GetCertificateResponse {
-        certificate: format!("{own}\n"),
-        certificate_chain: (!authorities.is_empty()).then(|| authorities.to_owned()),
-    })
+    Ok(without_nulls(json!({
+        "Certificate": format!("{own}\n"),
+        "CertificateChain": (!authorities.is_empty()).then(|| authorities.to_owned()),
+    })))
 }
 
 #[derive(Debug, Default, Deserialize)]

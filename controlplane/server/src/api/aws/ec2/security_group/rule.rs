@@ -4,9 +4,10 @@
 use roadstead_core::ClusterState;
 use roadstead_core::state::document::security_group::Rule;
 use roadstead_wire::Fault;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
+use serde_json::{Value, json};
 
-use super::permission::{Permission, SecurityGroupRuleItem, describe_rule};
+use super::permission::{Permission, describe_rule};
 use super::{TagSpecification, change, groups, named};
 use crate::api::Api;
 use crate::api::aws::ec2::filter::{Filter, fits, of_tags};
@@ -30,16 +31,10 @@ pub(in crate::api::aws::ec2) struct DescribeSecurityGroupRulesRequest {
     _max_results: Option<i32>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(in crate::api::aws::ec2) struct DescribeSecurityGroupRulesResponse {
-    security_group_rule_set: Vec<SecurityGroupRuleItem>,
-}
-
 pub(in crate::api::aws::ec2) async fn describe_rules(
     api: &Api,
     request: DescribeSecurityGroupRulesRequest,
-) -> Result<DescribeSecurityGroupRulesResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let wanted = &request.security_group_rule_id;
     let mut found = Vec::new();
@@ -60,9 +55,7 @@ pub(in crate::api::aws::ec2) async fn describe_rules(
         let code = "InvalidSecurityGroupRuleId.NotFound";
         return Err(not_found(code, "security group rule ID", id));
     }
-    Ok(DescribeSecurityGroupRulesResponse {
-        security_group_rule_set: found,
-    })
+    Ok(json!({"securityGroupRuleSet": found}))
 }
 
 /// A request to change a group's rules. Old clients use the top-level protocol, port and CIDR fields, which form one
@@ -104,25 +97,17 @@ impl AuthorizeSecurityGroupIngressRequest {
     }
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(in crate::api::aws::ec2) struct AuthorizeResponse {
-    #[serde(rename = "return")]
-    done: bool,
-    security_group_rule_set: Vec<SecurityGroupRuleItem>,
-}
-
 pub(in crate::api::aws::ec2) async fn authorize_ingress(
     api: &Api,
     request: AuthorizeSecurityGroupIngressRequest,
-) -> Result<AuthorizeResponse, ApiError> {
+) -> Result<Value, ApiError> {
     authorize(api, request, false).await
 }
 
 pub(in crate::api::aws::ec2) async fn authorize_egress(
     api: &Api,
     request: AuthorizeSecurityGroupEgressRequest,
-) -> Result<AuthorizeResponse, ApiError> {
+) -> Result<Value, ApiError> {
     authorize(api, request, true).await
 }
 
@@ -130,7 +115,7 @@ async fn authorize(
     api: &Api,
     mut request: AuthorizeSecurityGroupIngressRequest,
     egress: bool,
-) -> Result<AuthorizeResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let tags = crate::api::aws::ec2::tag::initial(std::mem::take(&mut request.tag_specification))?;
     let (id, mut rules) = request.read(&state, egress)?;
@@ -155,10 +140,7 @@ async fn authorize(
     let told = rules
         .iter()
         .map(|rule| describe_rule(rule, &group.id, &state));
-    Ok(AuthorizeResponse {
-        done: true,
-        security_group_rule_set: told.collect(),
-    })
+    Ok(json!({"return": true, "securityGroupRuleSet": told.collect::<Vec<_>>()}))
 }
 
 pub(in crate::api::aws::ec2) async fn revoke_ingress(

@@ -3,6 +3,7 @@
 use roadstead_core::Rejection;
 use roadstead_core::state::load_balancer::LoadBalancerSettings;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::change;
 use crate::api::Api;
@@ -77,16 +78,10 @@ pub(super) struct ModifyLoadBalancerAttributesRequest {
     attributes: Vec<Attribute>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct Attributes {
-    attributes: Vec<Attribute>,
-}
-
 pub(super) async fn modify(
     api: &Api,
     request: ModifyLoadBalancerAttributesRequest,
-) -> Result<Attributes, ApiError> {
+) -> Result<Value, ApiError> {
     let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
     let settings = change(api, &name, |_, settings| {
         for attribute @ Attribute { key, value } in &request.attributes {
@@ -129,19 +124,17 @@ pub(super) struct DescribeLoadBalancerAttributesRequest {
 pub(super) async fn describe(
     api: &Api,
     request: DescribeLoadBalancerAttributesRequest,
-) -> Result<Attributes, ApiError> {
+) -> Result<Value, ApiError> {
     let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
     let state = api.read().await?;
     Ok(told(&state.load_balancer(&name)?.settings))
 }
 
-fn told(settings: &LoadBalancerSettings) -> Attributes {
+fn told(settings: &LoadBalancerSettings) -> Value {
     let changed = &settings.attributes;
     let attributes = defaults(settings).iter().map(|(key, usual)| Attribute {
         key: (*key).to_owned(),
         value: changed.get(*key).map_or(*usual, String::as_str).to_owned(),
     });
-    Attributes {
-        attributes: attributes.collect(),
-    }
+    json!({"Attributes": attributes.collect::<Vec<_>>()})
 }

@@ -5,9 +5,10 @@ use roadstead_core::state::document::security_group;
 use roadstead_core::state::document::vpc::Subnet;
 use roadstead_core::state::load_balancer::LoadBalancerSettings;
 use roadstead_core::{ClusterState, Rejection};
-use roadstead_proto::elb::{AvailabilityZone, SetSecurityGroupsRequest, SetSecurityGroupsResponse};
+use roadstead_proto::elb::{SetSecurityGroupsRequest, SetSecurityGroupsResponse};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::{change, zones};
 use crate::api::Api;
@@ -78,16 +79,7 @@ pub(super) struct SetSubnetsRequest {
     subnet_mappings: Vec<SubnetMapping>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct SetSubnetsResponse {
-    availability_zones: Vec<AvailabilityZone>,
-}
-
-pub(super) async fn set_subnets(
-    api: &Api,
-    request: SetSubnetsRequest,
-) -> Result<SetSubnetsResponse, ApiError> {
+pub(super) async fn set_subnets(api: &Api, request: SetSubnetsRequest) -> Result<Value, ApiError> {
     let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
     let mut subnets = request.subnets;
     let mapped = request.subnet_mappings.into_iter();
@@ -103,9 +95,7 @@ pub(super) async fn set_subnets(
         Ok(())
     });
     let settings = settings.await?;
-    Ok(SetSubnetsResponse {
-        availability_zones: zones(&api.newest(), &settings.subnets),
-    })
+    Ok(json!({"AvailabilityZones": zones(&api.newest(), &settings.subnets)}))
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -115,23 +105,15 @@ pub(super) struct SetIpAddressTypeRequest {
     ip_address_type: Option<String>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct SetIpAddressTypeResponse {
-    ip_address_type: Option<String>,
-}
-
 pub(super) async fn set_ip_address_type(
     api: &Api,
     request: SetIpAddressTypeRequest,
-) -> Result<SetIpAddressTypeResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
     let wanted = ip_address_type(request.ip_address_type)?;
     let settings = change(api, &name, |_, settings| {
         settings.ip_address_type.clone_from(&wanted);
         Ok(())
     });
-    Ok(SetIpAddressTypeResponse {
-        ip_address_type: settings.await?.ip_address_type,
-    })
+    Ok(json!({"IpAddressType": settings.await?.ip_address_type}))
 }

@@ -2,6 +2,7 @@
 
 use roadstead_core::{Exception, Rejection, Timestamp};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::{ManagedPolicy, Nothing, change, checked, found, unknown};
 use crate::access::policies::{self, of_aws};
@@ -27,12 +28,6 @@ struct Version {
     create_date: String,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct OneVersion {
-    policy_version: Version,
-}
-
 fn version(policy: &ManagedPolicy, with_document: bool) -> Version {
     Version {
         document: with_document.then(|| roadstead_wire::encoded(&policy.document)),
@@ -42,10 +37,7 @@ fn version(policy: &ManagedPolicy, with_document: bool) -> Version {
     }
 }
 
-pub(super) async fn get(
-    api: &Api,
-    request: GetPolicyVersionRequest,
-) -> Result<OneVersion, ApiError> {
+pub(super) async fn get(api: &Api, request: GetPolicyVersionRequest) -> Result<Value, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     let wanted = given(request.version_id.as_deref(), "VersionId")?;
     let state = api.read().await?;
@@ -64,7 +56,7 @@ pub(super) async fn get(
         let text = format!("Policy {arn} version {wanted} does not exist.");
         return Err(Rejection::new(Exception::NoSuchEntity, text).into());
     }
-    Ok(OneVersion { policy_version })
+    Ok(json!({"PolicyVersion": policy_version}))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -75,23 +67,10 @@ pub(super) struct ListPolicyVersionsRequest {
     _max_items: Option<i32>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct ListPolicyVersionsResponse {
-    versions: Vec<Version>,
-    is_truncated: bool,
-}
-
-pub(super) async fn list(
-    api: &Api,
-    request: ListPolicyVersionsRequest,
-) -> Result<ListPolicyVersionsResponse, ApiError> {
+pub(super) async fn list(api: &Api, request: ListPolicyVersionsRequest) -> Result<Value, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     let policy = found(&*api.read().await?, arn)?;
-    Ok(ListPolicyVersionsResponse {
-        versions: vec![version(&policy, false)],
-        is_truncated: false,
-    })
+    Ok(json!({"Versions": [version(&policy, false)], "IsTruncated": false}))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -105,7 +84,7 @@ pub(super) struct CreatePolicyVersionRequest {
 pub(super) async fn create(
     api: &Api,
     request: CreatePolicyVersionRequest,
-) -> Result<OneVersion, ApiError> {
+) -> Result<Value, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     if !request.set_as_default.unwrap_or(false) {
         let text = "SetAsDefault must be true: a policy has one version here, its newest.";
@@ -118,7 +97,7 @@ pub(super) async fn create(
         policy.changed_at = clock::now();
     });
     let policy_version = version(&changed.await?, false);
-    Ok(OneVersion { policy_version })
+    Ok(json!({"PolicyVersion": policy_version}))
 }
 
 pub(super) type DeletePolicyVersionRequest = GetPolicyVersionRequest;

@@ -3,7 +3,8 @@
 use roadstead_core::id::RoleName;
 use roadstead_core::state::role::RoleChange;
 use roadstead_core::{Exception, Rejection};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
+use serde_json::{Value, json};
 
 use super::{Nothing, changed};
 use crate::api::Api;
@@ -36,18 +37,7 @@ pub(super) struct GetRolePolicyRequest {
     policy_name: Option<String>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct GetRolePolicyResponse {
-    role_name: String,
-    policy_name: String,
-    policy_document: String,
-}
-
-pub(super) async fn get(
-    api: &Api,
-    request: GetRolePolicyRequest,
-) -> Result<GetRolePolicyResponse, ApiError> {
+pub(super) async fn get(api: &Api, request: GetRolePolicyRequest) -> Result<Value, ApiError> {
     let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
     let policy = given(request.policy_name.as_deref(), "PolicyName")?;
     let state = api.read().await?;
@@ -56,11 +46,11 @@ pub(super) async fn get(
         let text = format!("The role policy with name {policy} cannot be found.");
         Rejection::new(Exception::NoSuchEntity, text)
     })?;
-    Ok(GetRolePolicyResponse {
-        role_name: name.to_string(),
-        policy_name: policy.to_owned(),
-        policy_document: roadstead_wire::encoded(document),
-    })
+    Ok(json!({
+        "RoleName": name.to_string(),
+        "PolicyName": policy,
+        "PolicyDocument": roadstead_wire::encoded(document),
+    }))
 }
 
 pub(super) type DeleteRolePolicyRequest = GetRolePolicyRequest;
@@ -82,23 +72,13 @@ pub(super) struct ListRolePoliciesRequest {
     _max_items: Option<i32>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct ListRolePoliciesResponse {
-    policy_names: Vec<String>,
-    is_truncated: bool,
-}
-
-pub(super) async fn list(
-    api: &Api,
-    request: ListRolePoliciesRequest,
-) -> Result<ListRolePoliciesResponse, ApiError> {
+pub(super) async fn list(api: &Api, request: ListRolePoliciesRequest) -> Result<Value, ApiError> {
     let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
     let state = api.read().await?;
-    Ok(ListRolePoliciesResponse {
-        policy_names: state.role(&name)?.inline_policies.keys().cloned().collect(),
-        is_truncated: false,
-    })
+    Ok(json!({
+        "PolicyNames": state.role(&name)?.inline_policies.keys().cloned().collect::<Vec<_>>(),
+        "IsTruncated": false,
+    }))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -133,7 +113,7 @@ pub(super) type ListAttachedRolePoliciesRequest = ListRolePoliciesRequest;
 pub(super) async fn list_attached(
     api: &Api,
     request: ListAttachedRolePoliciesRequest,
-) -> Result<managed_policy::Attached, ApiError> {
+) -> Result<Value, ApiError> {
     let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
     let state = api.read().await?;
     Ok(managed_policy::attached(

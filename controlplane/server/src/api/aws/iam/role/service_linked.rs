@@ -2,10 +2,10 @@
 
 use roadstead_core::{Exception, Rejection};
 use roadstead_wire::Fault;
-use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde::Deserialize;
+use serde_json::{Value, json};
 
-use super::{CreateRoleRequest, DeleteRoleRequest, OneRole, create, delete};
+use super::{CreateRoleRequest, DeleteRoleRequest, create, delete};
 use crate::api::Api;
 use crate::convert::given;
 use crate::error::ApiError;
@@ -34,7 +34,7 @@ pub(super) struct CreateServiceLinkedRoleRequest {
 pub(super) async fn create_linked(
     api: &Api,
     request: CreateServiceLinkedRoleRequest,
-) -> Result<OneRole, ApiError> {
+) -> Result<Value, ApiError> {
     let service = given(request.service.as_deref(), "AWSServiceName")?;
     let Some((_, name)) = NAMES.iter().find(|(known, _)| *known == service) else {
         let text = format!("{service} is not supported and needs no role.");
@@ -61,23 +61,17 @@ pub(super) async fn create_linked(
     })
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct DeleteServiceLinkedRoleResponse {
-    deletion_task_id: String,
-}
-
 pub(super) type DeleteServiceLinkedRoleRequest = DeleteRoleRequest;
 
 /// Deletes the role synchronously.
 pub(super) async fn delete_linked(
     api: &Api,
     request: DeleteServiceLinkedRoleRequest,
-) -> Result<DeleteServiceLinkedRoleResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let name = given(request.role_name.as_deref(), "RoleName")?;
     let deletion_task_id = format!("task/aws-service-role/{name}");
     delete(api, request).await?;
-    Ok(DeleteServiceLinkedRoleResponse { deletion_task_id })
+    Ok(json!({"DeletionTaskId": deletion_task_id}))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -87,17 +81,9 @@ pub(super) struct GetServiceLinkedRoleDeletionStatusRequest {
     _deletion_task_id: Option<String>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct GetServiceLinkedRoleDeletionStatusResponse {
-    status: &'static str,
-}
-
 pub(super) async fn deletion_status(
     _api: &Api,
     _request: GetServiceLinkedRoleDeletionStatusRequest,
-) -> Result<GetServiceLinkedRoleDeletionStatusResponse, ApiError> {
-    Ok(GetServiceLinkedRoleDeletionStatusResponse {
-        status: "SUCCEEDED",
-    })
+) -> Result<Value, ApiError> {
+    Ok(json!({"Status": "SUCCEEDED"}))
 }

@@ -3,6 +3,7 @@
 
 use roadstead_core::{Exception, Rejection};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::{Nothing, found};
 use crate::api::aws::iam::access_key;
@@ -75,22 +76,11 @@ struct ListVirtualMFADevicesRequest {
     _max_items: Option<i32>,
 }
 
-#[derive(Debug, Serialize)]
-struct ListVirtualMFADevicesResponse {
-    #[serde(rename = "VirtualMFADevices")]
-    devices: [(); 0],
-    #[serde(rename = "IsTruncated")]
-    is_truncated: bool,
-}
-
 async fn list_virtual_devices(
     _api: &Api,
     _request: ListVirtualMFADevicesRequest,
-) -> Result<ListVirtualMFADevicesResponse, ApiError> {
-    Ok(ListVirtualMFADevicesResponse {
-        devices: [],
-        is_truncated: false,
-    })
+) -> Result<Value, ApiError> {
+    Ok(json!({"VirtualMFADevices": [], "IsTruncated": false}))
 }
 
 async fn delete_login_profile(api: &Api, request: OfUser) -> Result<Nothing, ApiError> {

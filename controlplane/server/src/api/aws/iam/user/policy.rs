@@ -1,7 +1,8 @@
 //! A user's inline and attached policies.
 
 use roadstead_core::{Exception, Rejection};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
+use serde_json::{Value, json};
 
 use super::{Nothing, change, found};
 use crate::api::Api;
@@ -38,14 +39,6 @@ pub(super) struct GetUserPolicyRequest {
     policy_name: Option<String>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct GetUserPolicyResponse {
-    user_name: String,
-    policy_name: String,
-    policy_document: String,
-}
-
 pub(super) fn no_policy(policy: &str) -> ApiError {
     let text = format!("The user policy with name {policy} cannot be found.");
     Rejection::new(Exception::NoSuchEntity, text).into()
@@ -54,16 +47,16 @@ pub(super) fn no_policy(policy: &str) -> ApiError {
 pub(super) async fn get_policy(
     api: &Api,
     request: GetUserPolicyRequest,
-) -> Result<GetUserPolicyResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let name = given(request.user_name.as_deref(), "UserName")?;
     let policy = given(request.policy_name.as_deref(), "PolicyName")?;
     let user = found(&*api.read().await?, name)?;
     let text = user.inline_policies.get(policy);
-    Ok(GetUserPolicyResponse {
-        user_name: name.to_owned(),
-        policy_name: policy.to_owned(),
-        policy_document: roadstead_wire::encoded(text.ok_or_else(|| no_policy(policy))?),
-    })
+    Ok(json!({
+        "UserName": name,
+        "PolicyName": policy,
+        "PolicyDocument": roadstead_wire::encoded(text.ok_or_else(|| no_policy(policy))?),
+    }))
 }
 
 pub(super) type DeleteUserPolicyRequest = GetUserPolicyRequest;
@@ -89,23 +82,16 @@ pub(super) struct ListUserPoliciesRequest {
     _max_items: Option<i32>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct ListUserPoliciesResponse {
-    policy_names: Vec<String>,
-    is_truncated: bool,
-}
-
 pub(super) async fn list_policies(
     api: &Api,
     request: ListUserPoliciesRequest,
-) -> Result<ListUserPoliciesResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let name = given(request.user_name.as_deref(), "UserName")?;
     let user = found(&*api.read().await?, name)?;
-    Ok(ListUserPoliciesResponse {
-        policy_names: user.inline_policies.into_keys().collect(),
-        is_truncated: false,
-    })
+    Ok(json!({
+        "PolicyNames": user.inline_policies.into_keys().collect::<Vec<_>>(),
+        "IsTruncated": false,
+    }))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -150,7 +136,7 @@ pub(super) type ListAttachedUserPoliciesRequest = ListUserPoliciesRequest;
 pub(super) async fn list_attached(
     api: &Api,
     request: ListAttachedUserPoliciesRequest,
-) -> Result<managed_policy::Attached, ApiError> {
+) -> Result<Value, ApiError> {
     let name = given(request.user_name.as_deref(), "UserName")?;
     let user = found(&*api.read().await?, name)?;
     Ok(managed_policy::attached(&user.attached_policies))

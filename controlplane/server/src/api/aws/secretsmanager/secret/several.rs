@@ -2,9 +2,10 @@
 //! defined here.
 
 use roadstead_core::Rejection;
-use roadstead_proto::secretsmanager::{GetSecretValueRequest, GetSecretValueResponse};
+use roadstead_proto::secretsmanager::GetSecretValueRequest;
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::{found, value_in};
 use crate::api::{Api, operations};
@@ -36,17 +37,7 @@ struct Failure {
     message: String,
 }
 
-#[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct BatchGetSecretValueResponse {
-    secret_values: Vec<GetSecretValueResponse>,
-    errors: Vec<Failure>,
-}
-
-async fn get_values(
-    api: &Api,
-    request: BatchGetSecretValueRequest,
-) -> Result<BatchGetSecretValueResponse, ApiError> {
+async fn get_values(api: &Api, request: BatchGetSecretValueRequest) -> Result<Value, ApiError> {
     within(request.secret_id_list.len(), MAX_SECRETS, "SecretIdList")?;
     if request.secret_id_list.is_empty() {
         return Err(Rejection::invalid("SecretIdList must name 1 to 20 secrets.").into());
@@ -74,10 +65,7 @@ async fn get_values(
             }
         }
     }
-    Ok(BatchGetSecretValueResponse {
-        secret_values,
-        errors,
-    })
+    Ok(json!({"SecretValues": secret_values, "Errors": errors}))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -97,19 +85,7 @@ struct Version {
     created_date: f64,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct ListSecretVersionIdsResponse {
-    #[serde(rename = "ARN")]
-    arn: String,
-    name: String,
-    versions: Vec<Version>,
-}
-
-async fn list_versions(
-    api: &Api,
-    request: ListSecretVersionIdsRequest,
-) -> Result<ListSecretVersionIdsResponse, ApiError> {
+async fn list_versions(api: &Api, request: ListSecretVersionIdsRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let secret = found(&state, request.secret_id.as_deref())?;
     let versions = secret.versions.iter().map(|version| Version {
@@ -118,13 +94,13 @@ async fn list_versions(
         created_date: seconds(version.created_at),
     });
     let all = request.include_deprecated.unwrap_or(false);
-    Ok(ListSecretVersionIdsResponse {
-        arn: state.arns().secret(&secret.name),
-        name: secret.name.to_string(),
-        versions: versions
+    Ok(json!({
+        "ARN": state.arns().secret(&secret.name),
+        "Name": secret.name.to_string(),
+        "Versions": versions
             .filter(|version| all || !version.version_stages.is_empty())
-            .collect(),
-    })
+            .collect::<Vec<_>>(),
+    }))
 }
 
 const MAX_PASSWORD_LENGTH: usize = 4096;
@@ -144,19 +120,8 @@ struct GetRandomPasswordRequest {
     require_each_included_type: Option<bool>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct GetRandomPasswordResponse {
-    random_password: String,
-}
-
-async fn random_password(
-    _api: &Api,
-    request: GetRandomPasswordRequest,
-) -> Result<GetRandomPasswordResponse, ApiError> {
-    Ok(GetRandomPasswordResponse {
-        random_password: password(&request)?,
-    })
+async fn random_password(_api: &Api, request: GetRandomPasswordRequest) -> Result<Value, ApiError> {
+    Ok(json!({"RandomPassword": password(&request)?}))
 }
 
 fn password(request: &GetRandomPasswordRequest) -> Result<String, Rejection> {

@@ -2,7 +2,7 @@
 
 use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::{Command, Rejection};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{MAX_NAMES, convert, get_by_path, get_history};
@@ -29,18 +29,7 @@ struct DeleteParametersRequest {
     names: Vec<String>,
 }
 
-#[derive(Debug, Default, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct DeleteParametersResponse {
-    deleted_parameters: Vec<String>,
-    /// Names that were not found.
-    invalid_parameters: Vec<String>,
-}
-
-async fn delete_several(
-    api: &Api,
-    request: DeleteParametersRequest,
-) -> Result<DeleteParametersResponse, ApiError> {
+async fn delete_several(api: &Api, request: DeleteParametersRequest) -> Result<Value, ApiError> {
     within(request.names.len(), MAX_NAMES, "Names")?;
     let commands = request.names.iter().map(|written| {
         let (name, _) = convert::name(Some(written))?;
@@ -48,14 +37,14 @@ async fn delete_several(
     });
     let commands = commands.collect::<Result<_, Rejection>>()?;
     let (outcomes, _) = api.write_each(commands).await?;
-    let mut response = DeleteParametersResponse::default();
+    let (mut deleted, mut invalid) = (Vec::new(), Vec::new());
     for (written, outcome) in request.names.into_iter().zip(outcomes) {
         match outcome {
-            Ok(()) => response.deleted_parameters.push(written),
-            Err(_) => response.invalid_parameters.push(written),
+            Ok(()) => deleted.push(written),
+            Err(_) => invalid.push(written),
         }
     }
-    Ok(response)
+    Ok(json!({"DeletedParameters": deleted, "InvalidParameters": invalid}))
 }
 
 /// Each operation reads the fields that it has in AWS.
