@@ -263,34 +263,10 @@ struct PutImageScanningConfigurationRequest {
     _registry_id: Option<String>,
 }
 
-/// The response to reading or changing a repository setting.
-#[derive(Debug, Default, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct RepositorySettingResponse {
-    registry_id: String,
-    repository_name: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    image_scanning_configuration: Option<Scanning>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    image_tag_mutability: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    lifecycle_policy_text: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    policy_text: Option<String>,
-}
-
-fn said(api: &Api, repository: &Repository) -> RepositorySettingResponse {
-    RepositorySettingResponse {
-        registry_id: api.newest().identity.account.clone(),
-        repository_name: repository.name.clone(),
-        ..RepositorySettingResponse::default()
-    }
-}
-
 async fn put_scanning(
     api: &Api,
     request: PutImageScanningConfigurationRequest,
-) -> Result<RepositorySettingResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let scanning = request.image_scanning_configuration.unwrap_or_default();
     let changed = change(api, name, |repository| {
@@ -298,10 +274,8 @@ async fn put_scanning(
         Ok(())
     });
     let repository = changed.await?;
-    Ok(RepositorySettingResponse {
-        image_scanning_configuration: Some(repository.scanning.clone()),
-        ..said(api, &repository)
-    })
+    let setting = json!({"imageScanningConfiguration": repository.scanning});
+    Ok(about(&api.newest(), &repository.name, setting))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -316,7 +290,7 @@ struct PutImageTagMutabilityRequest {
 async fn put_mutability(
     api: &Api,
     request: PutImageTagMutabilityRequest,
-) -> Result<RepositorySettingResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let (mutability, exclusions) = (
         request.image_tag_mutability,
@@ -326,17 +300,15 @@ async fn put_mutability(
         Ok(repository.set_mutability(mutability.as_deref(), &exclusions)?)
     });
     let repository = changed.await?;
-    Ok(RepositorySettingResponse {
-        image_tag_mutability: Some(repository.mutability.clone()),
-        ..said(api, &repository)
-    })
+    let setting = json!({"imageTagMutability": repository.mutability});
+    Ok(about(&api.newest(), &repository.name, setting))
 }
 
 tag_handlers!(
     tagged,
     "resourceArn",
     Vec<Tag>,
-    |_, tags| serde_json::json!({"tags": tags})
+    |_, tags| json!({"tags": tags})
 );
 
 fn tagged(state: &ClusterState, arn: &str) -> Result<Tagged, ApiError> {

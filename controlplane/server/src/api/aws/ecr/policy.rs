@@ -3,8 +3,9 @@
 use roadstead_core::Rejection;
 use roadstead_core::policy::Policy;
 use serde::Deserialize;
+use serde_json::{Value, json};
 
-use super::{Repository, RepositorySettingResponse, change, found, said};
+use super::{Repository, about, change, found};
 use crate::api::Api;
 use crate::convert::given;
 use crate::error::{ApiError, not_found};
@@ -21,7 +22,7 @@ pub(super) struct PutLifecyclePolicyRequest {
 pub(super) async fn put_lifecycle_policy(
     api: &Api,
     request: PutLifecyclePolicyRequest,
-) -> Result<RepositorySettingResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let text = given(
         request.lifecycle_policy_text.as_deref(),
@@ -35,10 +36,7 @@ pub(super) async fn put_lifecycle_policy(
     lifecycle_policy(api, &changed.await?)
 }
 
-fn lifecycle_policy(
-    api: &Api,
-    repository: &Repository,
-) -> Result<RepositorySettingResponse, ApiError> {
+fn lifecycle_policy(api: &Api, repository: &Repository) -> Result<Value, ApiError> {
     let text = repository.lifecycle_policy.clone().ok_or_else(|| {
         let text = format!(
             "Lifecycle policy does not exist for the repository with name '{}'",
@@ -46,10 +44,8 @@ fn lifecycle_policy(
         );
         not_found("LifecyclePolicyNotFoundException", text)
     })?;
-    Ok(RepositorySettingResponse {
-        lifecycle_policy_text: Some(text),
-        ..said(api, repository)
-    })
+    let setting = json!({"lifecyclePolicyText": text});
+    Ok(about(&api.newest(), &repository.name, setting))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -62,7 +58,7 @@ pub(super) struct GetLifecyclePolicyRequest {
 pub(super) async fn get_lifecycle_policy(
     api: &Api,
     request: GetLifecyclePolicyRequest,
-) -> Result<RepositorySettingResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     lifecycle_policy(api, &found(&*api.read().await?, name)?)
 }
@@ -72,7 +68,7 @@ pub(super) type DeleteLifecyclePolicyRequest = GetLifecyclePolicyRequest;
 pub(super) async fn delete_lifecycle_policy(
     api: &Api,
     request: DeleteLifecyclePolicyRequest,
-) -> Result<RepositorySettingResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let before = lifecycle_policy(api, &found(&*api.read().await?, name)?)?;
     let changed = change(api, name, |repository| {
@@ -95,7 +91,7 @@ pub(super) struct SetRepositoryPolicyRequest {
 pub(super) async fn set_policy(
     api: &Api,
     request: SetRepositoryPolicyRequest,
-) -> Result<RepositorySettingResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let text = given(request.policy_text.as_deref(), "policyText")?;
     let read = serde_json::from_str::<Policy>(text).map_err(|error| error.to_string());
@@ -108,7 +104,7 @@ pub(super) async fn set_policy(
     policy(api, &changed.await?)
 }
 
-fn policy(api: &Api, repository: &Repository) -> Result<RepositorySettingResponse, ApiError> {
+fn policy(api: &Api, repository: &Repository) -> Result<Value, ApiError> {
     let text = repository.policy.clone().ok_or_else(|| {
         let text = format!(
             "Repository policy does not exist for the repository with name '{}'",
@@ -116,10 +112,8 @@ fn policy(api: &Api, repository: &Repository) -> Result<RepositorySettingRespons
         );
         not_found("RepositoryPolicyNotFoundException", text)
     })?;
-    Ok(RepositorySettingResponse {
-        policy_text: Some(text),
-        ..said(api, repository)
-    })
+    let setting = json!({"policyText": text});
+    Ok(about(&api.newest(), &repository.name, setting))
 }
 
 pub(super) type GetRepositoryPolicyRequest = GetLifecyclePolicyRequest;
@@ -127,7 +121,7 @@ pub(super) type GetRepositoryPolicyRequest = GetLifecyclePolicyRequest;
 pub(super) async fn get_policy(
     api: &Api,
     request: GetRepositoryPolicyRequest,
-) -> Result<RepositorySettingResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     policy(api, &found(&*api.read().await?, name)?)
 }
@@ -137,7 +131,7 @@ pub(super) type DeleteRepositoryPolicyRequest = GetLifecyclePolicyRequest;
 pub(super) async fn delete_policy(
     api: &Api,
     request: DeleteRepositoryPolicyRequest,
-) -> Result<RepositorySettingResponse, ApiError> {
+) -> Result<Value, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let before = policy(api, &found(&*api.read().await?, name)?)?;
     let changed = change(api, name, |repository| {
