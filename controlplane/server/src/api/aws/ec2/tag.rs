@@ -7,7 +7,7 @@ use roadstead_core::state::document::vpc::{
     PeeringConnection, PrefixList, RouteTable, Subnet, Vpc, VpcEndpoint,
 };
 use roadstead_core::{ClusterState, Rejection};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::filter::{self, Filter};
@@ -40,13 +40,7 @@ pub(super) struct CreateTagsRequest {
     tag: Vec<Tag>,
 }
 
-#[derive(Debug, Serialize)]
-pub(super) struct Done {
-    #[serde(rename = "return")]
-    pub(super) done: bool,
-}
-
-pub(super) async fn create(api: &Api, request: CreateTagsRequest) -> Result<Done, ApiError> {
+pub(super) async fn create(api: &Api, request: CreateTagsRequest) -> Result<Value, ApiError> {
     let addition = Tags::new(&request.tag).into_change();
     change(api, &request.resource_id, &|tags| addition.apply(tags)).await
 }
@@ -54,7 +48,7 @@ pub(super) async fn create(api: &Api, request: CreateTagsRequest) -> Result<Done
 pub(super) type DeleteTagsRequest = CreateTagsRequest;
 
 /// A tag with a value is deleted only if the value matches. A request without tags deletes them all.
-pub(super) async fn delete(api: &Api, request: DeleteTagsRequest) -> Result<Done, ApiError> {
+pub(super) async fn delete(api: &Api, request: DeleteTagsRequest) -> Result<Value, ApiError> {
     let stays = |(key, value): &(String, String)| {
         let matches = |tag: &Tag| tag.key == *key && (tag.value.is_empty() || tag.value == *value);
         !request.tag.is_empty() && !request.tag.iter().any(matches)
@@ -104,14 +98,14 @@ pub(super) async fn describe(api: &Api, request: DescribeTagsRequest) -> Result<
 
 pub(super) type Edit<'a> = &'a (dyn Fn(&mut TagPairs) -> Result<(), Rejection> + Sync);
 
-async fn change(api: &Api, resources: &[String], edit: Edit<'_>) -> Result<Done, ApiError> {
+async fn change(api: &Api, resources: &[String], edit: Edit<'_>) -> Result<Value, ApiError> {
     if let Some(id) = resources.iter().find(|id| !PREFIXES.contains(&prefix(id))) {
         return Err(fault("InvalidID", format!("The ID '{id}' is not valid")));
     }
     for id in resources {
         change_one(api, id, edit).await?;
     }
-    Ok(Done { done: true })
+    Ok(resource::done())
 }
 
 fn prefix(id: &str) -> &str {

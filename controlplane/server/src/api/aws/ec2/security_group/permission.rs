@@ -13,7 +13,7 @@ use crate::convert::tag::Tags;
 use crate::id;
 
 /// A rule as returned by the per-rule operations.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(in crate::api::aws::ec2) struct SecurityGroupRuleItem {
     security_group_rule_id: String,
@@ -38,15 +38,21 @@ impl SecurityGroupRuleItem {
     }
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(
+    rename_all(serialize = "camelCase", deserialize = "PascalCase"),
+    default
+)]
 struct IpRange {
     cidr_ip: String,
     description: Option<String>,
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(
+    rename_all(serialize = "camelCase", deserialize = "PascalCase"),
+    default
+)]
 struct Ipv6Range {
     cidr_ipv6: String,
     description: Option<String>,
@@ -61,8 +67,11 @@ struct UserIdGroupPair {
     _vpc_id: Option<String>,
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(
+    rename_all(serialize = "camelCase", deserialize = "PascalCase"),
+    default
+)]
 struct PrefixList {
     prefix_list_id: String,
     description: Option<String>,
@@ -198,30 +207,9 @@ fn check_range(text: &str, longest: u8) -> Result<(), Fault> {
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct DescribedRange {
-    cidr_ip: String,
-    description: Option<String>,
-}
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct DescribedIpv6Range {
-    cidr_ipv6: String,
-    description: Option<String>,
-}
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
 struct GroupPair {
     group_id: String,
     user_id: String,
-    description: Option<String>,
-}
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct DescribedPrefixList {
-    prefix_list_id: String,
     description: Option<String>,
 }
 
@@ -232,10 +220,10 @@ pub(super) struct PermissionDescription {
     ip_protocol: String,
     from_port: Option<i32>,
     to_port: Option<i32>,
-    ip_ranges: Vec<DescribedRange>,
-    ipv6_ranges: Vec<DescribedIpv6Range>,
+    ip_ranges: Vec<IpRange>,
+    ipv6_ranges: Vec<Ipv6Range>,
     groups: Vec<GroupPair>,
-    prefix_list_ids: Vec<DescribedPrefixList>,
+    prefix_list_ids: Vec<PrefixList>,
 }
 
 /// Groups the rules of one direction into permissions by protocol and port range.
@@ -264,11 +252,11 @@ pub(super) fn permissions(
         });
         let (permission, description) = (&mut told[at], rule.description.clone());
         match rule.peer.clone() {
-            Peer::Ipv4(cidr_ip) => permission.ip_ranges.push(DescribedRange {
+            Peer::Ipv4(cidr_ip) => permission.ip_ranges.push(IpRange {
                 cidr_ip,
                 description,
             }),
-            Peer::Ipv6(cidr_ipv6) => permission.ipv6_ranges.push(DescribedIpv6Range {
+            Peer::Ipv6(cidr_ipv6) => permission.ipv6_ranges.push(Ipv6Range {
                 cidr_ipv6,
                 description,
             }),
@@ -278,7 +266,7 @@ pub(super) fn permissions(
                 description,
             }),
             Peer::PrefixList(prefix_list_id) => {
-                permission.prefix_list_ids.push(DescribedPrefixList {
+                permission.prefix_list_ids.push(PrefixList {
                     prefix_list_id,
                     description,
                 });
@@ -293,10 +281,9 @@ pub(super) fn describe_rule(
     group: &str,
     state: &ClusterState,
 ) -> SecurityGroupRuleItem {
-    let peer = |wanted: fn(&Peer) -> Option<&String>| wanted(&rule.peer).cloned();
     let arn = format!("security-group-rule/{}", rule.id);
     let account = &state.identity.account;
-    SecurityGroupRuleItem {
+    let mut item = SecurityGroupRuleItem {
         security_group_rule_arn: state.arns().of("ec2", &arn),
         security_group_rule_id: rule.id.clone(),
         group_id: group.to_owned(),
@@ -305,30 +292,23 @@ pub(super) fn describe_rule(
         ip_protocol: rule.protocol.clone(),
         from_port: rule.from.unwrap_or(-1),
         to_port: rule.to.unwrap_or(-1),
-        cidr_ipv4: peer(|peer| match peer {
-            Peer::Ipv4(range) => Some(range),
-            _ => None,
-        }),
-        cidr_ipv6: peer(|peer| match peer {
-            Peer::Ipv6(range) => Some(range),
-            _ => None,
-        }),
-        prefix_list_id: peer(|peer| match peer {
-            Peer::PrefixList(id) => Some(id),
-            _ => None,
-        }),
-        referenced_group_info: peer(|peer| match peer {
-            Peer::Group(id) => Some(id),
-            _ => None,
-        })
-        .map(|group_id| GroupPair {
-            group_id,
-            user_id: account.clone(),
-            description: None,
-        }),
         description: rule.description.clone(),
         tag_set: Tags::print(&rule.tags),
+        ..SecurityGroupRuleItem::default()
+    };
+    match rule.peer.clone() {
+        Peer::Ipv4(range) => item.cidr_ipv4 = Some(range),
+        Peer::Ipv6(range) => item.cidr_ipv6 = Some(range),
+        Peer::PrefixList(id) => item.prefix_list_id = Some(id),
+        Peer::Group(group_id) => {
+            item.referenced_group_info = Some(GroupPair {
+                group_id,
+                user_id: account.clone(),
+                description: None,
+            });
+        }
     }
+    item
 }
 
 #[cfg(test)]

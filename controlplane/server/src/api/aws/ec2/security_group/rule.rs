@@ -11,8 +11,8 @@ use super::permission::{Permission, describe_rule};
 use super::{TagSpecification, change, groups, named};
 use crate::api::Api;
 use crate::api::aws::ec2::filter::{Filter, fits, of_tags};
-use crate::api::aws::ec2::not_found;
-use crate::api::aws::ec2::tag::{Done, Edit};
+use crate::api::aws::ec2::tag::Edit;
+use crate::api::aws::ec2::{not_found, resource};
 use crate::error::{ApiError, already_exists, limit_exceeded};
 
 const MAX_RULES: usize = 200;
@@ -146,14 +146,14 @@ async fn authorize(
 pub(in crate::api::aws::ec2) async fn revoke_ingress(
     api: &Api,
     request: RevokeSecurityGroupIngressRequest,
-) -> Result<Done, ApiError> {
+) -> Result<Value, ApiError> {
     revoke(api, request, false).await
 }
 
 pub(in crate::api::aws::ec2) async fn revoke_egress(
     api: &Api,
     request: RevokeSecurityGroupEgressRequest,
-) -> Result<Done, ApiError> {
+) -> Result<Value, ApiError> {
     revoke(api, request, true).await
 }
 
@@ -161,7 +161,7 @@ async fn revoke(
     api: &Api,
     mut request: AuthorizeSecurityGroupIngressRequest,
     egress: bool,
-) -> Result<Done, ApiError> {
+) -> Result<Value, ApiError> {
     let ids = std::mem::take(&mut request.security_group_rule_id);
     let (id, rules) = request.read(&*api.read().await?, egress)?;
     let revoked = change(api, &id, |group| {
@@ -178,7 +178,7 @@ async fn revoke(
         Ok(())
     });
     revoked.await?;
-    Ok(Done { done: true })
+    Ok(resource::done())
 }
 
 /// A rule with a single peer, as sent to the per-rule operations.
@@ -213,7 +213,7 @@ pub(in crate::api::aws::ec2) struct ModifySecurityGroupRulesRequest {
 pub(in crate::api::aws::ec2) async fn modify(
     api: &Api,
     request: ModifySecurityGroupRulesRequest,
-) -> Result<Done, ApiError> {
+) -> Result<Value, ApiError> {
     let mut wanted = Vec::new();
     for update in request.security_group_rule {
         let rule = update.security_group_rule;
@@ -244,7 +244,7 @@ pub(in crate::api::aws::ec2) async fn modify(
         Ok(())
     });
     modified.await?;
-    Ok(Done { done: true })
+    Ok(resource::done())
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -269,14 +269,14 @@ pub(in crate::api::aws::ec2) type UpdateSecurityGroupRuleDescriptionsEgressReque
 pub(in crate::api::aws::ec2) async fn describe_ingress(
     api: &Api,
     request: UpdateSecurityGroupRuleDescriptionsIngressRequest,
-) -> Result<Done, ApiError> {
+) -> Result<Value, ApiError> {
     update_descriptions(api, request, false).await
 }
 
 pub(in crate::api::aws::ec2) async fn describe_egress(
     api: &Api,
     request: UpdateSecurityGroupRuleDescriptionsEgressRequest,
-) -> Result<Done, ApiError> {
+) -> Result<Value, ApiError> {
     update_descriptions(api, request, true).await
 }
 
@@ -284,7 +284,7 @@ async fn update_descriptions(
     api: &Api,
     request: UpdateSecurityGroupRuleDescriptionsIngressRequest,
     egress: bool,
-) -> Result<Done, ApiError> {
+) -> Result<Value, ApiError> {
     let mut rules = Vec::new();
     for permission in request.ip_permissions {
         rules.extend(permission.rules(egress)?);
@@ -306,7 +306,7 @@ async fn update_descriptions(
         Ok(())
     });
     described.await?;
-    Ok(Done { done: true })
+    Ok(resource::done())
 }
 
 /// Finds the group that owns a rule and updates the rule's tags.
