@@ -218,11 +218,11 @@ fn keep_page(
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-struct DeleteAlarmsRequest {
+struct AlarmNamesRequest {
     alarm_names: Vec<String>,
 }
 
-async fn delete(api: &Api, request: DeleteAlarmsRequest) -> Result<Nothing, ApiError> {
+async fn delete(api: &Api, request: AlarmNamesRequest) -> Result<Nothing, ApiError> {
     within(request.alarm_names.len(), MAX_NAMES, "AlarmNames")?;
     for name in &request.alarm_names {
         // AWS ignores unknown alarm names.

@@ -5,7 +5,7 @@ use roadstead_core::state::alarm::{AlarmState, HistoryKind, Transition};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Alarm, MAX_NAMES, Nothing, check_owner, find};
+use super::{Alarm, AlarmNamesRequest, MAX_NAMES, Nothing, check_owner, find};
 use crate::api::Api;
 use crate::api::aws::without_nulls;
 use crate::clock;
@@ -69,22 +69,16 @@ pub(super) async fn set(api: &Api, request: SetAlarmStateRequest) -> Result<Noth
     set.await.map(|_| Nothing {})
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub(super) struct AlarmActionsRequest {
-    alarm_names: Vec<String>,
-}
-
 pub(super) async fn enable_actions(
     api: &Api,
-    request: AlarmActionsRequest,
+    request: AlarmNamesRequest,
 ) -> Result<Nothing, ApiError> {
     switch(api, &request.alarm_names, true).await
 }
 
 pub(super) async fn disable_actions(
     api: &Api,
-    request: AlarmActionsRequest,
+    request: AlarmNamesRequest,
 ) -> Result<Nothing, ApiError> {
     switch(api, &request.alarm_names, false).await
 }

@@ -35,20 +35,18 @@ pub(super) fn initial(specifications: Vec<TagSpecification>) -> Result<TagPairs,
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(super) struct CreateTagsRequest {
+pub(super) struct TagsRequest {
     resource_id: Vec<String>,
     tag: Vec<Tag>,
 }
 
-pub(super) async fn create(api: &Api, request: CreateTagsRequest) -> Result<Value, ApiError> {
+pub(super) async fn create(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
     let addition = Tags::new(&request.tag).into_change();
     change(api, &request.resource_id, &|tags| addition.apply(tags)).await
 }
 
-pub(super) type DeleteTagsRequest = CreateTagsRequest;
-
 /// A tag with a value is deleted only if the value matches. A request without tags deletes them all.
-pub(super) async fn delete(api: &Api, request: DeleteTagsRequest) -> Result<Value, ApiError> {
+pub(super) async fn delete(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
     let stays = |(key, value): &(String, String)| {
         let matches = |tag: &Tag| tag.key == *key && (tag.value.is_empty() || tag.value == *value);
         !request.tag.is_empty() && !request.tag.iter().any(matches)

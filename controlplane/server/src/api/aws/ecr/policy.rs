@@ -50,24 +50,22 @@ fn lifecycle_policy(api: &Api, repository: &Repository) -> Result<Value, ApiErro
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub(super) struct GetLifecyclePolicyRequest {
+pub(super) struct RepositoryRequest {
     repository_name: Option<String>,
     _registry_id: Option<String>,
 }
 
 pub(super) async fn get_lifecycle_policy(
     api: &Api,
-    request: GetLifecyclePolicyRequest,
+    request: RepositoryRequest,
 ) -> Result<Value, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     lifecycle_policy(api, &found(&*api.read().await?, name)?)
 }
 
-pub(super) type DeleteLifecyclePolicyRequest = GetLifecyclePolicyRequest;
-
 pub(super) async fn delete_lifecycle_policy(
     api: &Api,
-    request: DeleteLifecyclePolicyRequest,
+    request: RepositoryRequest,
 ) -> Result<Value, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let before = lifecycle_policy(api, &found(&*api.read().await?, name)?)?;
@@ -116,21 +114,14 @@ fn policy(api: &Api, repository: &Repository) -> Result<Value, ApiError> {
     Ok(about(&api.newest(), &repository.name, setting))
 }
 
-pub(super) type GetRepositoryPolicyRequest = GetLifecyclePolicyRequest;
-
-pub(super) async fn get_policy(
-    api: &Api,
-    request: GetRepositoryPolicyRequest,
-) -> Result<Value, ApiError> {
+pub(super) async fn get_policy(api: &Api, request: RepositoryRequest) -> Result<Value, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     policy(api, &found(&*api.read().await?, name)?)
 }
 
-pub(super) type DeleteRepositoryPolicyRequest = GetLifecyclePolicyRequest;
-
 pub(super) async fn delete_policy(
     api: &Api,
-    request: DeleteRepositoryPolicyRequest,
+    request: RepositoryRequest,
 ) -> Result<Value, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let before = policy(api, &found(&*api.read().await?, name)?)?;

@@ -79,40 +79,23 @@ async fn list(api: &Api, request: ListAttributesRequest) -> Result<Value, ApiErr
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-struct PutAttributesRequest {
+struct AttributesRequest {
     cluster: Option<String>,
     attributes: Vec<Attribute>,
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct DeleteAttributesRequest {
-    cluster: Option<String>,
-    attributes: Vec<Attribute>,
-}
-
-async fn put(api: &Api, request: PutAttributesRequest) -> Result<Value, ApiError> {
-    change(
-        api,
-        request.cluster.as_deref(),
-        request.attributes,
-        |attribute| {
-            (
-                vec![(attribute.name.clone(), attribute.value.clone())],
-                Vec::new(),
-            )
-        },
-    )
+async fn put(api: &Api, request: AttributesRequest) -> Result<Value, ApiError> {
+    change(api, request, |attribute| {
+        let added = (attribute.name.clone(), attribute.value.clone());
+        (vec![added], Vec::new())
+    })
     .await
 }
 
-async fn remove(api: &Api, request: DeleteAttributesRequest) -> Result<Value, ApiError> {
-    change(
-        api,
-        request.cluster.as_deref(),
-        request.attributes,
-        |attribute| (Vec::new(), vec![attribute.name.clone()]),
-    )
+async fn remove(api: &Api, request: AttributesRequest) -> Result<Value, ApiError> {
+    change(api, request, |attribute| {
+        (Vec::new(), vec![attribute.name.clone()])
+    })
     .await
 }
 
@@ -122,12 +105,12 @@ type Change = (Vec<(String, String)>, Vec<String>);
 /// Changes the attributes atomically.
 async fn change(
     api: &Api,
-    cluster: Option<&str>,
-    attributes: Vec<Attribute>,
+    request: AttributesRequest,
     decide: impl Fn(&Attribute) -> Change,
 ) -> Result<Value, ApiError> {
+    let attributes = request.attributes;
     within(attributes.len(), MAX_AT_ONCE, "attributes")?;
-    let cluster = name::cluster(cluster);
+    let cluster = name::cluster(request.cluster.as_deref());
     let state = api.read().await?;
     state.active_cluster(&cluster)?;
     let mut commands = Vec::new();

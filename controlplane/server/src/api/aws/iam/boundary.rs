@@ -41,7 +41,7 @@ pub(super) async fn put_for_role(
 
 pub(super) async fn delete_for_role(
     api: &Api,
-    request: role::GetRoleRequest,
+    request: role::RoleRequest,
 ) -> Result<Nothing, ApiError> {
     role::changed(
         api,
@@ -65,7 +65,7 @@ pub(super) async fn put_for_user(
 
 pub(super) async fn delete_for_user(
     api: &Api,
-    request: user::GetUserRequest,
+    request: user::UserRequest,
 ) -> Result<Nothing, ApiError> {
     set_for_user(api, request.user_name, None).await
 }

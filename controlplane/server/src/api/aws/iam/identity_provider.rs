@@ -158,12 +158,12 @@ fn check(provider: &Provider) -> Result<(), Rejection> {
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-struct GetOpenIDConnectProviderRequest {
+struct ProviderRequest {
     #[serde(rename = "OpenIDConnectProviderArn")]
     arn: Option<String>,
 }
 
-async fn get(api: &Api, request: GetOpenIDConnectProviderRequest) -> Result<Value, ApiError> {
+async fn get(api: &Api, request: ProviderRequest) -> Result<Value, ApiError> {
     let provider = find(&*api.read().await?, request.arn.as_deref())?;
     Ok(json!({
         "Url": provider.url,
@@ -229,19 +229,14 @@ async fn update_thumbprint(
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-struct AddClientIDToOpenIDConnectProviderRequest {
+struct ClientIdRequest {
     #[serde(rename = "OpenIDConnectProviderArn")]
     arn: Option<String>,
     #[serde(rename = "ClientID")]
     client_id: Option<String>,
 }
 
-type RemoveClientIDFromOpenIDConnectProviderRequest = AddClientIDToOpenIDConnectProviderRequest;
-
-async fn add_client(
-    api: &Api,
-    request: AddClientIDToOpenIDConnectProviderRequest,
-) -> Result<Nothing, ApiError> {
+async fn add_client(api: &Api, request: ClientIdRequest) -> Result<Nothing, ApiError> {
     let client = given(request.client_id.as_deref(), "ClientID")?;
     change(api, request.arn.as_deref(), |provider| {
         if !provider.clients.iter().any(|existing| existing == client) {
@@ -251,10 +246,7 @@ async fn add_client(
     .await
 }
 
-async fn remove_client(
-    api: &Api,
-    request: RemoveClientIDFromOpenIDConnectProviderRequest,
-) -> Result<Nothing, ApiError> {
+async fn remove_client(api: &Api, request: ClientIdRequest) -> Result<Nothing, ApiError> {
     let client = given(request.client_id.as_deref(), "ClientID")?;
     change(api, request.arn.as_deref(), |provider| {
         provider.clients.retain(|existing| existing != client);
@@ -262,12 +254,7 @@ async fn remove_client(
     .await
 }
 
-type DeleteOpenIDConnectProviderRequest = GetOpenIDConnectProviderRequest;
-
-async fn delete(
-    api: &Api,
-    request: DeleteOpenIDConnectProviderRequest,
-) -> Result<Nothing, ApiError> {
+async fn delete(api: &Api, request: ProviderRequest) -> Result<Nothing, ApiError> {
     let url = of_arn(request.arn.as_deref())?;
     let deleted = document::change::<Provider>(api, url, |_, _| Ok(None));
     deleted.await.map(|_| Nothing {})

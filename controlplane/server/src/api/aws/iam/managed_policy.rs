@@ -246,11 +246,11 @@ async fn create(api: &Api, request: CreatePolicyRequest) -> Result<Value, ApiErr
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-struct GetPolicyRequest {
+struct PolicyRequest {
     policy_arn: Option<String>,
 }
 
-async fn get(api: &Api, request: GetPolicyRequest) -> Result<Value, ApiError> {
+async fn get(api: &Api, request: PolicyRequest) -> Result<Value, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     let state = api.read().await?;
     let policy = if arn.starts_with(of_aws::PREFIX) {
@@ -294,9 +294,7 @@ async fn list(api: &Api, request: ListPoliciesRequest) -> Result<Value, ApiError
     Ok(json!({"Policies": policies, "IsTruncated": false}))
 }
 
-type DeletePolicyRequest = GetPolicyRequest;
-
-async fn delete(api: &Api, request: DeletePolicyRequest) -> Result<Nothing, ApiError> {
+async fn delete(api: &Api, request: PolicyRequest) -> Result<Nothing, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     let deleted = document::change(api, short(arn), |state, known: Option<ManagedPolicy>| {
         let own = arn_of(state, &known.ok_or_else(|| unknown(arn))?);

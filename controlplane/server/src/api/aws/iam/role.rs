@@ -105,11 +105,11 @@ async fn create(api: &Api, request: CreateRoleRequest) -> Result<Value, ApiError
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(super) struct GetRoleRequest {
+pub(super) struct RoleRequest {
     pub(super) role_name: Option<String>,
 }
 
-async fn get(api: &Api, request: GetRoleRequest) -> Result<Value, ApiError> {
+async fn get(api: &Api, request: RoleRequest) -> Result<Value, ApiError> {
     let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
     found(&*api.read().await?, &name)
 }
@@ -165,9 +165,7 @@ async fn set_trust_policy(
     changed(api, request.role_name, change).await
 }
 
-type DeleteRoleRequest = GetRoleRequest;
-
-async fn delete(api: &Api, request: DeleteRoleRequest) -> Result<Nothing, ApiError> {
+async fn delete(api: &Api, request: RoleRequest) -> Result<Nothing, ApiError> {
     let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
     api.write(Command::DeleteRole { name }).await?;
     Ok(Nothing {})

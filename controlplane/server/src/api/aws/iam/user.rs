@@ -169,12 +169,12 @@ async fn update(api: &Api, request: UpdateUserRequest) -> Result<Nothing, ApiErr
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(super) struct GetUserRequest {
+pub(super) struct UserRequest {
     pub(super) user_name: Option<String>,
 }
 
 /// Defaults to the caller, which need not exist as an IAM user.
-async fn get(api: &Api, request: GetUserRequest) -> Result<Value, ApiError> {
+async fn get(api: &Api, request: UserRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let own = api.context.caller.name();
     let name = request.user_name.as_deref().unwrap_or(own);
@@ -214,9 +214,7 @@ async fn list(api: &Api, request: ListUsersRequest) -> Result<Value, ApiError> {
     }))
 }
 
-type DeleteUserRequest = GetUserRequest;
-
-async fn delete(api: &Api, request: DeleteUserRequest) -> Result<Nothing, ApiError> {
+async fn delete(api: &Api, request: UserRequest) -> Result<Nothing, ApiError> {
     let name = given(request.user_name.as_deref(), "UserName")?;
     let deleted = document::change(api, name, |state, known: Option<User>| {
         let user = known.ok_or_else(|| unknown(name))?;
@@ -242,10 +240,8 @@ pub(super) fn tagged(state: &ClusterState, name: &str) -> Result<Tagged, ApiErro
     }))
 }
 
-type ListGroupsForUserRequest = policy::ListUserPoliciesRequest;
-
 /// Always empty: groups are not supported.
-async fn list_groups(api: &Api, request: ListGroupsForUserRequest) -> Result<Value, ApiError> {
+async fn list_groups(api: &Api, request: policy::UserListRequest) -> Result<Value, ApiError> {
     let name = given(request.user_name.as_deref(), "UserName")?;
     found(&*api.read().await?, name)?;
     Ok(json!({"Groups": [], "IsTruncated": false}))

@@ -2,10 +2,11 @@
 
 use roadstead_core::alarm::builtin;
 use roadstead_store::metrics::{Point, Tier};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
 use super::{Dimension, at_most, invalid, named, text, time};
 use crate::api::Api;
+use crate::api::aws::Nothing;
 use crate::error::ApiError;
 use crate::metrics;
 use crate::metrics::cloudwatch::custom;
@@ -48,13 +49,7 @@ struct StatisticSet {
     maximum: f64,
 }
 
-#[derive(Debug, Serialize)]
-pub(super) struct PutMetricDataResponse {}
-
-pub(super) async fn put(
-    api: &Api,
-    request: PutMetricDataRequest,
-) -> Result<PutMetricDataResponse, ApiError> {
+pub(super) async fn put(api: &Api, request: PutMetricDataRequest) -> Result<Nothing, ApiError> {
     if builtin::is_reserved(&request.namespace) {
         return Err(invalid(
             "The control plane writes the namespaces AWS/*, ECS/ContainerInsights and Roadstead/Service; choose another Namespace.",
@@ -78,7 +73,7 @@ pub(super) async fn put(
         ));
     }
     api.services.metrics.add(samples).await?;
-    Ok(PutMetricDataResponse {})
+    Ok(Nothing {})
 }
 
 impl MetricDatum {

@@ -62,7 +62,7 @@ pub(in crate::api::aws::ec2) async fn describe_rules(
 /// permission in addition to `IpPermissions`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(in crate::api::aws::ec2) struct AuthorizeSecurityGroupIngressRequest {
+pub(in crate::api::aws::ec2) struct PermissionsRequest {
     group_id: Option<String>,
     group_name: Option<String>,
     ip_permissions: Vec<Permission>,
@@ -74,14 +74,7 @@ pub(in crate::api::aws::ec2) struct AuthorizeSecurityGroupIngressRequest {
     tag_specification: Vec<TagSpecification>,
 }
 
-pub(in crate::api::aws::ec2) type AuthorizeSecurityGroupEgressRequest =
-    AuthorizeSecurityGroupIngressRequest;
-pub(in crate::api::aws::ec2) type RevokeSecurityGroupIngressRequest =
-    AuthorizeSecurityGroupIngressRequest;
-pub(in crate::api::aws::ec2) type RevokeSecurityGroupEgressRequest =
-    AuthorizeSecurityGroupIngressRequest;
-
-impl AuthorizeSecurityGroupIngressRequest {
+impl PermissionsRequest {
     /// Returns the group ID and the rules in the request.
     fn read(mut self, state: &ClusterState, egress: bool) -> Result<(String, Vec<Rule>), ApiError> {
         if self.ip_protocol.is_some() || self.cidr_ip.is_some() {
@@ -99,21 +92,21 @@ impl AuthorizeSecurityGroupIngressRequest {
 
 pub(in crate::api::aws::ec2) async fn authorize_ingress(
     api: &Api,
-    request: AuthorizeSecurityGroupIngressRequest,
+    request: PermissionsRequest,
 ) -> Result<Value, ApiError> {
     authorize(api, request, false).await
 }
 
 pub(in crate::api::aws::ec2) async fn authorize_egress(
     api: &Api,
-    request: AuthorizeSecurityGroupEgressRequest,
+    request: PermissionsRequest,
 ) -> Result<Value, ApiError> {
     authorize(api, request, true).await
 }
 
 async fn authorize(
     api: &Api,
-    mut request: AuthorizeSecurityGroupIngressRequest,
+    mut request: PermissionsRequest,
     egress: bool,
 ) -> Result<Value, ApiError> {
     let state = api.read().await?;
@@ -145,21 +138,21 @@ async fn authorize(
 
 pub(in crate::api::aws::ec2) async fn revoke_ingress(
     api: &Api,
-    request: RevokeSecurityGroupIngressRequest,
+    request: PermissionsRequest,
 ) -> Result<Value, ApiError> {
     revoke(api, request, false).await
 }
 
 pub(in crate::api::aws::ec2) async fn revoke_egress(
     api: &Api,
-    request: RevokeSecurityGroupEgressRequest,
+    request: PermissionsRequest,
 ) -> Result<Value, ApiError> {
     revoke(api, request, true).await
 }
 
 async fn revoke(
     api: &Api,
-    mut request: AuthorizeSecurityGroupIngressRequest,
+    mut request: PermissionsRequest,
     egress: bool,
 ) -> Result<Value, ApiError> {
     let ids = std::mem::take(&mut request.security_group_rule_id);
@@ -256,33 +249,30 @@ struct SecurityGroupRuleDescription {
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(in crate::api::aws::ec2) struct UpdateSecurityGroupRuleDescriptionsIngressRequest {
+pub(in crate::api::aws::ec2) struct RuleDescriptionsRequest {
     group_id: Option<String>,
     group_name: Option<String>,
     ip_permissions: Vec<Permission>,
     security_group_rule_description: Vec<SecurityGroupRuleDescription>,
 }
 
-pub(in crate::api::aws::ec2) type UpdateSecurityGroupRuleDescriptionsEgressRequest =
-    UpdateSecurityGroupRuleDescriptionsIngressRequest;
-
 pub(in crate::api::aws::ec2) async fn describe_ingress(
     api: &Api,
-    request: UpdateSecurityGroupRuleDescriptionsIngressRequest,
+    request: RuleDescriptionsRequest,
 ) -> Result<Value, ApiError> {
     update_descriptions(api, request, false).await
 }
 
 pub(in crate::api::aws::ec2) async fn describe_egress(
     api: &Api,
-    request: UpdateSecurityGroupRuleDescriptionsEgressRequest,
+    request: RuleDescriptionsRequest,
 ) -> Result<Value, ApiError> {
     update_descriptions(api, request, true).await
 }
 
 async fn update_descriptions(
     api: &Api,
-    request: UpdateSecurityGroupRuleDescriptionsIngressRequest,
+    request: RuleDescriptionsRequest,
     egress: bool,
 ) -> Result<Value, ApiError> {
     let mut rules = Vec::new();

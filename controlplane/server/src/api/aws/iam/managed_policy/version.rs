@@ -13,7 +13,7 @@ use crate::error::ApiError;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(super) struct GetPolicyVersionRequest {
+pub(super) struct VersionRequest {
     policy_arn: Option<String>,
     version_id: Option<String>,
 }
@@ -37,7 +37,7 @@ fn version(policy: &ManagedPolicy, with_document: bool) -> Version {
     }
 }
 
-pub(super) async fn get(api: &Api, request: GetPolicyVersionRequest) -> Result<Value, ApiError> {
+pub(super) async fn get(api: &Api, request: VersionRequest) -> Result<Value, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     let wanted = given(request.version_id.as_deref(), "VersionId")?;
     let state = api.read().await?;
@@ -100,13 +100,8 @@ pub(super) async fn create(
     Ok(json!({"PolicyVersion": policy_version}))
 }
 
-pub(super) type DeletePolicyVersionRequest = GetPolicyVersionRequest;
-
 /// Deleting an older version is a no-op, because it is not stored.
-pub(super) async fn delete(
-    api: &Api,
-    request: DeletePolicyVersionRequest,
-) -> Result<Nothing, ApiError> {
+pub(super) async fn delete(api: &Api, request: VersionRequest) -> Result<Nothing, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     let policy = found(&*api.read().await?, arn)?;
     if request.version_id == Some(format!("v{}", policy.version)) {

@@ -32,12 +32,12 @@ pub(super) async fn put(api: &Api, request: PutRolePolicyRequest) -> Result<Noth
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(super) struct GetRolePolicyRequest {
+pub(super) struct InlinePolicyRequest {
     role_name: Option<String>,
     policy_name: Option<String>,
 }
 
-pub(super) async fn get(api: &Api, request: GetRolePolicyRequest) -> Result<Value, ApiError> {
+pub(super) async fn get(api: &Api, request: InlinePolicyRequest) -> Result<Value, ApiError> {
     let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
     let policy = given(request.policy_name.as_deref(), "PolicyName")?;
     let state = api.read().await?;
@@ -53,26 +53,21 @@ pub(super) async fn get(api: &Api, request: GetRolePolicyRequest) -> Result<Valu
     }))
 }
 
-pub(super) type DeleteRolePolicyRequest = GetRolePolicyRequest;
-
-pub(super) async fn delete(
-    api: &Api,
-    request: DeleteRolePolicyRequest,
-) -> Result<Nothing, ApiError> {
+pub(super) async fn delete(api: &Api, request: InlinePolicyRequest) -> Result<Nothing, ApiError> {
     let policy = given(request.policy_name.as_deref(), "PolicyName")?.to_owned();
     changed(api, request.role_name, RoleChange::DeletePolicy(policy)).await
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(super) struct ListRolePoliciesRequest {
+pub(super) struct RoleListRequest {
     role_name: Option<String>,
     /// Ignored: results are not paginated.
     _marker: Option<String>,
     _max_items: Option<i32>,
 }
 
-pub(super) async fn list(api: &Api, request: ListRolePoliciesRequest) -> Result<Value, ApiError> {
+pub(super) async fn list(api: &Api, request: RoleListRequest) -> Result<Value, ApiError> {
     let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
     let state = api.read().await?;
     Ok(json!({
@@ -83,37 +78,24 @@ pub(super) async fn list(api: &Api, request: ListRolePoliciesRequest) -> Result<
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(super) struct AttachRolePolicyRequest {
+pub(super) struct AttachmentRequest {
     role_name: Option<String>,
     policy_arn: Option<String>,
 }
 
-pub(super) async fn attach(
-    api: &Api,
-    request: AttachRolePolicyRequest,
-) -> Result<Nothing, ApiError> {
+pub(super) async fn attach(api: &Api, request: AttachmentRequest) -> Result<Nothing, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     managed_policy::check_policy_exists(&*api.read().await?, arn)?;
     let change = RoleChange::AttachPolicy(arn.to_owned());
     changed(api, request.role_name, change).await
 }
 
-pub(super) type DetachRolePolicyRequest = AttachRolePolicyRequest;
-
-pub(super) async fn detach(
-    api: &Api,
-    request: DetachRolePolicyRequest,
-) -> Result<Nothing, ApiError> {
+pub(super) async fn detach(api: &Api, request: AttachmentRequest) -> Result<Nothing, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?.to_owned();
     changed(api, request.role_name, RoleChange::DetachPolicy(arn)).await
 }
 
-pub(super) type ListAttachedRolePoliciesRequest = ListRolePoliciesRequest;
-
-pub(super) async fn list_attached(
-    api: &Api,
-    request: ListAttachedRolePoliciesRequest,
-) -> Result<Value, ApiError> {
+pub(super) async fn list_attached(api: &Api, request: RoleListRequest) -> Result<Value, ApiError> {
     let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
     let state = api.read().await?;
     Ok(managed_policy::attached(

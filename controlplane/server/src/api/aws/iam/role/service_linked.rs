@@ -5,7 +5,7 @@ use roadstead_wire::Fault;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{CreateRoleRequest, DeleteRoleRequest, create, delete};
+use super::{CreateRoleRequest, RoleRequest, create, delete};
 use crate::api::Api;
 use crate::convert::given;
 use crate::error::ApiError;
@@ -61,13 +61,8 @@ pub(super) async fn create_linked(
     })
 }
 
-pub(super) type DeleteServiceLinkedRoleRequest = DeleteRoleRequest;
-
 /// Deletes the role synchronously.
-pub(super) async fn delete_linked(
-    api: &Api,
-    request: DeleteServiceLinkedRoleRequest,
-) -> Result<Value, ApiError> {
+pub(super) async fn delete_linked(api: &Api, request: RoleRequest) -> Result<Value, ApiError> {
     let name = given(request.role_name.as_deref(), "RoleName")?;
     let deletion_task_id = format!("task/aws-service-role/{name}");
     delete(api, request).await?;

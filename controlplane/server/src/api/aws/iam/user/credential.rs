@@ -2,9 +2,10 @@
 //! access keys and certificates.
 
 use roadstead_core::{Exception, Rejection};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::policy::UserListRequest;
 use super::{Nothing, found};
 use crate::api::aws::iam::access_key;
 use crate::api::{Api, operations};
@@ -23,49 +24,28 @@ operations! {
     }
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct OfUser {
-    user_name: Option<String>,
-    _marker: Option<String>,
-    _max_items: Option<i32>,
-}
-
-async fn check(api: &Api, request: &OfUser) -> Result<(), ApiError> {
+/// Returns an empty `list`, if the named user exists.
+async fn empty_list(api: &Api, request: UserListRequest, list: &str) -> Result<Value, ApiError> {
     if let Some(name) = &request.user_name {
         found(&*api.read().await?, name)?;
     }
-    Ok(())
+    Ok(json!({list: [], "IsTruncated": false}))
 }
 
-/// Defines handlers that return an empty list.
-macro_rules! nothing {
-    ($($handler:ident: $name:ident, $list:literal;)+) => {
-        $(
-            #[derive(Debug, Serialize)]
-            struct $name {
-                #[serde(rename = $list)]
-                list: [(); 0],
-                #[serde(rename = "IsTruncated")]
-                is_truncated: bool,
-            }
-
-            async fn $handler(api: &Api, request: OfUser) -> Result<$name, ApiError> {
-                check(api, &request).await?;
-                Ok($name {
-                    list: [],
-                    is_truncated: false,
-                })
-            }
-        )+
-    };
+async fn list_devices(api: &Api, request: UserListRequest) -> Result<Value, ApiError> {
+    empty_list(api, request, "MFADevices").await
 }
 
-nothing! {
-    list_devices: ListMFADevicesResponse, "MFADevices";
-    list_public_keys: ListSSHPublicKeysResponse, "SSHPublicKeys";
-    list_certificates: ListSigningCertificatesResponse, "Certificates";
-    list_passwords: ListServiceSpecificCredentialsResponse, "ServiceSpecificCredentials";
+async fn list_public_keys(api: &Api, request: UserListRequest) -> Result<Value, ApiError> {
+    empty_list(api, request, "SSHPublicKeys").await
+}
+
+async fn list_certificates(api: &Api, request: UserListRequest) -> Result<Value, ApiError> {
+    empty_list(api, request, "Certificates").await
+}
+
+async fn list_passwords(api: &Api, request: UserListRequest) -> Result<Value, ApiError> {
+    empty_list(api, request, "ServiceSpecificCredentials").await
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -83,7 +63,7 @@ async fn list_virtual_devices(
     Ok(json!({"VirtualMFADevices": [], "IsTruncated": false}))
 }
 
-async fn delete_login_profile(api: &Api, request: OfUser) -> Result<Nothing, ApiError> {
+async fn delete_login_profile(api: &Api, request: UserListRequest) -> Result<Nothing, ApiError> {
     let name = given(request.user_name.as_deref(), "UserName")?;
     found(&*api.read().await?, name)?;
     let text = format!("Login Profile for User {name} cannot be found.");

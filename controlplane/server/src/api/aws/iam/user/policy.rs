@@ -34,7 +34,7 @@ pub(super) async fn put_policy(
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(super) struct GetUserPolicyRequest {
+pub(super) struct InlinePolicyRequest {
     user_name: Option<String>,
     policy_name: Option<String>,
 }
@@ -44,10 +44,7 @@ pub(super) fn no_policy(policy: &str) -> ApiError {
     Rejection::new(Exception::NoSuchEntity, text).into()
 }
 
-pub(super) async fn get_policy(
-    api: &Api,
-    request: GetUserPolicyRequest,
-) -> Result<Value, ApiError> {
+pub(super) async fn get_policy(api: &Api, request: InlinePolicyRequest) -> Result<Value, ApiError> {
     let name = given(request.user_name.as_deref(), "UserName")?;
     let policy = given(request.policy_name.as_deref(), "PolicyName")?;
     let user = found(&*api.read().await?, name)?;
@@ -59,11 +56,9 @@ pub(super) async fn get_policy(
     }))
 }
 
-pub(super) type DeleteUserPolicyRequest = GetUserPolicyRequest;
-
 pub(super) async fn delete_policy(
     api: &Api,
-    request: DeleteUserPolicyRequest,
+    request: InlinePolicyRequest,
 ) -> Result<Nothing, ApiError> {
     let policy = given(request.policy_name.as_deref(), "PolicyName")?;
     let deleted = change(api, request.user_name.as_deref(), |user| {
@@ -76,16 +71,13 @@ pub(super) async fn delete_policy(
 /// Results are not paginated.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(super) struct ListUserPoliciesRequest {
+pub(super) struct UserListRequest {
     pub(super) user_name: Option<String>,
     _marker: Option<String>,
     _max_items: Option<i32>,
 }
 
-pub(super) async fn list_policies(
-    api: &Api,
-    request: ListUserPoliciesRequest,
-) -> Result<Value, ApiError> {
+pub(super) async fn list_policies(api: &Api, request: UserListRequest) -> Result<Value, ApiError> {
     let name = given(request.user_name.as_deref(), "UserName")?;
     let user = found(&*api.read().await?, name)?;
     Ok(json!({
@@ -96,15 +88,12 @@ pub(super) async fn list_policies(
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(super) struct AttachUserPolicyRequest {
+pub(super) struct AttachmentRequest {
     user_name: Option<String>,
     policy_arn: Option<String>,
 }
 
-pub(super) async fn attach(
-    api: &Api,
-    request: AttachUserPolicyRequest,
-) -> Result<Nothing, ApiError> {
+pub(super) async fn attach(api: &Api, request: AttachmentRequest) -> Result<Nothing, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     managed_policy::check_policy_exists(&*api.read().await?, arn)?;
     let attached = change(api, request.user_name.as_deref(), |user| {
@@ -114,12 +103,7 @@ pub(super) async fn attach(
     attached.await
 }
 
-pub(super) type DetachUserPolicyRequest = AttachUserPolicyRequest;
-
-pub(super) async fn detach(
-    api: &Api,
-    request: DetachUserPolicyRequest,
-) -> Result<Nothing, ApiError> {
+pub(super) async fn detach(api: &Api, request: AttachmentRequest) -> Result<Nothing, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     let detached = change(api, request.user_name.as_deref(), |user| {
         if user.attached_policies.remove(arn) {
@@ -131,12 +115,7 @@ pub(super) async fn detach(
     detached.await
 }
 
-pub(super) type ListAttachedUserPoliciesRequest = ListUserPoliciesRequest;
-
-pub(super) async fn list_attached(
-    api: &Api,
-    request: ListAttachedUserPoliciesRequest,
-) -> Result<Value, ApiError> {
+pub(super) async fn list_attached(api: &Api, request: UserListRequest) -> Result<Value, ApiError> {
     let name = given(request.user_name.as_deref(), "UserName")?;
     let user = found(&*api.read().await?, name)?;
     Ok(managed_policy::attached(&user.attached_policies))
