@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use roadstead_core::ClusterState;
 
-use crate::error::ApiError;
+use crate::error::{ApiError, already_exists, not_found};
 use crate::store::Store;
 pub(crate) use roadstead_core::state::document::{
     Document, find, is_stored, readable, removal, replacement,
@@ -46,4 +46,33 @@ pub(crate) async fn update<T: Document>(
     })
     .await
     .map(drop)
+}
+
+/// Stores a new document. Fails with AWS's error `code` if `name` is taken.
+pub(crate) async fn create<T: Document + Clone + Sync>(
+    store: &Store,
+    name: &str,
+    document: &T,
+    code: &str,
+    message: &str,
+) -> Result<Arc<ClusterState>, ApiError> {
+    let decide = |_: &ClusterState, stored: Option<T>| match stored {
+        Some(_) => Err(already_exists(code, message)),
+        None => Ok(Some(document.clone())),
+    };
+    change(store, name, decide).await
+}
+
+/// Deletes a document. Fails with AWS's error `code` if there is none.
+pub(crate) async fn delete<T: Document>(
+    store: &Store,
+    name: &str,
+    code: &str,
+    message: &str,
+) -> Result<(), ApiError> {
+    let decide = |_: &ClusterState, stored: Option<T>| match stored {
+        Some(_) => Ok(None),
+        None => Err(not_found(code, message)),
+    };
+    change(store, name, decide).await.map(drop)
 }

@@ -21,7 +21,7 @@ use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::tag::{TagChange, TagMap, Tags};
 use crate::convert::{given, within};
-use crate::error::{ApiError, not_found};
+use crate::error::ApiError;
 use crate::store::document;
 
 operations! {
@@ -69,17 +69,8 @@ operations! {
 const DEFAULT_PAGE: usize = 50;
 
 async fn delete_document<T: Document>(api: &Api, name: &str) -> Result<(), ApiError> {
-    let missing = || {
-        not_found(
-            "ResourceNotFoundException",
-            format!("{name:.100} does not exist."),
-        )
-    };
-    document::change::<T>(api, name, |_, known| {
-        known.map(|_| None).ok_or_else(missing)
-    })
-    .await
-    .map(drop)
+    let text = format!("{name:.100} does not exist.");
+    document::delete::<T>(api, name, "ResourceNotFoundException", &text).await
 }
 
 #[derive(Debug, Default, Deserialize)]

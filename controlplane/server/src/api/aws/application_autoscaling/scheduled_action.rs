@@ -11,7 +11,7 @@ use super::{DIMENSION, NAMESPACE, Nothing, ScalableTarget, check, invalid, missi
 use crate::api::Api;
 use crate::clock;
 use crate::convert::seconds;
-use crate::error::{ApiError, not_found};
+use crate::error::ApiError;
 use crate::store::document;
 
 /// Action names are scoped to their target. The separator is safe because resource IDs contain no spaces.
@@ -166,14 +166,9 @@ pub(super) async fn delete(
     )?;
     let name = &request.scheduled_action_name;
     let key = key(&request.resource_id.key, name);
-    let deleted = document::change(api, &key, |_, known: Option<ScheduledAction>| {
-        known.ok_or_else(|| {
-            let text = format!("No scheduled action found for {name}");
-            not_found("ObjectNotFoundException", text)
-        })?;
-        Ok(None)
-    });
-    deleted.await.map(|_| Nothing {})
+    let text = format!("No scheduled action found for {name}");
+    document::delete::<ScheduledAction>(api, &key, "ObjectNotFoundException", &text).await?;
+    Ok(Nothing {})
 }
 
 /// Deletes all actions of a target.

@@ -9,7 +9,7 @@ use crate::api::aws::ec2::stored::{self, stored_requests, with_settings};
 use crate::clock;
 use crate::convert::date;
 use crate::convert::dns::require;
-use crate::error::{ApiError, already_exists, not_found};
+use crate::error::ApiError;
 use crate::store::document;
 
 stored_requests! {
@@ -30,18 +30,13 @@ pub(super) async fn create(api: &Api, request: ConfigurationRequest) -> Result<V
         (1..=255).contains(&name.len()),
         "LaunchConfigurationName must have 1 to 255 characters.",
     )?;
-    document::change(api, name, |_, stored| match stored {
-        Some(_) => Err(already_exists(
-            "AlreadyExists",
-            format!("The launch configuration {name} already exists"),
-        )),
-        None => Ok(Some(LaunchConfiguration {
-            name: name.to_owned(),
-            settings: request.0.0.clone(),
-            created_at: clock::now(),
-        })),
-    })
-    .await?;
+    let configuration = LaunchConfiguration {
+        name: name.to_owned(),
+        settings: request.0.0.clone(),
+        created_at: clock::now(),
+    };
+    let text = format!("The launch configuration {name} already exists");
+    document::create(api, name, &configuration, "AlreadyExists", &text).await?;
     Ok(json!({}))
 }
 
@@ -68,15 +63,7 @@ pub(super) async fn describe(
 
 pub(super) async fn delete(api: &Api, request: ConfigurationRequest) -> Result<Value, ApiError> {
     let name = request.0.text("LaunchConfigurationName");
-    document::change::<LaunchConfiguration>(api, name, |_, stored| {
-        stored.ok_or_else(|| {
-            not_found(
-                "ValidationError",
-                format!("Launch configuration {name} not found"),
-            )
-        })?;
-        Ok(None)
-    })
-    .await?;
+    let text = format!("Launch configuration {name} not found");
+    document::delete::<LaunchConfiguration>(api, name, "ValidationError", &text).await?;
     Ok(json!({}))
 }

@@ -12,7 +12,7 @@ use super::tag::{self, TagSpecification};
 use super::{not_found, required};
 use crate::api::Api;
 use crate::convert::date;
-use crate::error::{ApiError, already_exists, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 use crate::{clock, id};
 
@@ -77,14 +77,8 @@ pub(super) async fn import(api: &Api, request: ImportKeyPairRequest) -> Result<V
         fingerprint,
         created_at: clock::now(),
     };
-    document::change(api, &key.id, |_, stored| match stored {
-        Some(_) => Err(already_exists(
-            "InvalidKeyPair.Duplicate",
-            format!("The key pair '{}' already exists", key.name),
-        )),
-        None => Ok(Some(key.clone())),
-    })
-    .await?;
+    let text = format!("The key pair '{}' already exists", key.name);
+    document::create(api, &key.id, &key, "InvalidKeyPair.Duplicate", &text).await?;
     Ok(json!({"keyPairId": key.id, "keyName": key.name, "keyFingerprint": key.fingerprint}))
 }
 

@@ -17,7 +17,7 @@ use crate::api::aws::tags::Tagged;
 use crate::api::{Api, missing, operations};
 use crate::convert::tag::Tags;
 use crate::convert::{given, name};
-use crate::error::{ApiError, already_exists, fault, in_use, not_found};
+use crate::error::{ApiError, fault, in_use, not_found};
 use crate::store::document;
 
 operations! {
@@ -174,18 +174,8 @@ async fn create(api: &Api, request: CreateCapacityProviderRequest) -> Result<Val
     if let Some(scaling) = &provider.group.managed_scaling {
         scaling.check()?;
     }
-    let created = document::change(
-        api,
-        name,
-        |_, known: Option<CapacityProvider>| match known {
-            None => Ok(Some(provider.clone())),
-            Some(_) => Err(already_exists(
-                "ClientException",
-                format!("The specified capacity provider '{name}' already exists."),
-            )),
-        },
-    );
-    created.await?;
+    let text = format!("The specified capacity provider '{name}' already exists.");
+    document::create(api, name, &provider, "ClientException", &text).await?;
     Ok(json!({"capacityProvider": told(api, provider)}))
 }
 

@@ -134,16 +134,11 @@ async fn create(api: &Api, request: CreateOpenIDConnectProviderRequest) -> Resul
         tags: request.tags.checked()?,
     };
     check(&provider)?;
-    let state = document::change(api, url, |_, known: Option<Provider>| match known {
-        None => Ok(Some(provider.clone())),
-        Some(_) => {
-            let text = format!("Provider with url {given} already exists.");
-            Err(Rejection::new(Exception::EntityAlreadyExists, text).into())
-        }
-    });
+    let text = format!("Provider with url {given} already exists.");
+    let state = document::create(api, url, &provider, "EntityAlreadyExists", &text).await?;
     let tags: Vec<Tag> = Tags::print(&provider.tags);
     Ok(without_nulls(json!({
-        "OpenIDConnectProviderArn": arn(&*state.await?, url),
+        "OpenIDConnectProviderArn": arn(&state, url),
         "Tags": (!tags.is_empty()).then_some(tags),
     })))
 }

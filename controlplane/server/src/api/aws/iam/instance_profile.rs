@@ -13,7 +13,7 @@ use crate::clock;
 use crate::convert::date;
 use crate::convert::dns::require;
 use crate::convert::tag::{Tag, Tags};
-use crate::error::{ApiError, already_exists, limit_exceeded, not_found};
+use crate::error::{ApiError, limit_exceeded, not_found};
 use crate::store::document;
 
 operations! {
@@ -55,14 +55,9 @@ async fn create(api: &Api, request: ProfileRequest) -> Result<Value, ApiError> {
         profile.path.starts_with('/') && profile.path.ends_with('/'),
         "Path must begin and end with a slash.",
     )?;
-    let state = document::change(api, &profile.name, |_, stored| match stored {
-        Some(_) => Err(already_exists(
-            "EntityAlreadyExists",
-            format!("Instance profile {} already exists.", profile.name),
-        )),
-        None => Ok(Some(profile.clone())),
-    })
-    .await?;
+    let name = &profile.name;
+    let text = format!("Instance profile {name} already exists.");
+    let state = document::create(api, name, &profile, "EntityAlreadyExists", &text).await?;
     Ok(json!({"InstanceProfile": describe(&state, &profile)}))
 }
 

@@ -232,15 +232,9 @@ async fn create(api: &Api, request: CreatePolicyRequest) -> Result<Value, ApiErr
         changed_at: now,
         tags: request.tags.checked()?,
     };
-    let state = document::change(api, name, |_, known: Option<ManagedPolicy>| match known {
-        None => Ok(Some(policy.clone())),
-        Some(_) => {
-            let text =
-                format!("A policy called {name} already exists. Duplicate names are not allowed.");
-            Err(Rejection::new(Exception::EntityAlreadyExists, text).into())
-        }
-    });
-    let policy = told(&*state.await?, policy);
+    let text = format!("A policy called {name} already exists. Duplicate names are not allowed.");
+    let state = document::create(api, name, &policy, "EntityAlreadyExists", &text).await?;
+    let policy = told(&state, policy);
     Ok(json!({"Policy": policy}))
 }
 

@@ -11,7 +11,7 @@ use super::{Nothing, group};
 use crate::api::Api;
 use crate::clock;
 use crate::container_logs::stream::declared;
-use crate::error::{ApiError, already_exists};
+use crate::error::ApiError;
 use crate::store::document;
 
 const MAX_EVENTS: usize = 10_000;
@@ -34,20 +34,12 @@ pub(super) async fn create(api: &Api, request: LogStreamRequest) -> Result<Nothi
         .into());
     }
     let group = group(&*api.read().await?, request.log_group_name, None)?;
-    document::change(
-        api,
-        &LogStream::key(&group, name),
-        |_, stored| match stored {
-            Some(_) => Err(already_exists(
-                "ResourceAlreadyExistsException",
-                "The specified log stream already exists",
-            )),
-            None => Ok(Some(LogStream {
-                created_at: clock::now(),
-            })),
-        },
-    )
-    .await?;
+    let key = LogStream::key(&group, name);
+    let stream = LogStream {
+        created_at: clock::now(),
+    };
+    let text = "The specified log stream already exists";
+    document::create(api, &key, &stream, "ResourceAlreadyExistsException", text).await?;
     Ok(Nothing {})
 }
 
@@ -61,14 +53,10 @@ pub(super) async fn delete(api: &Api, request: LogStreamRequest) -> Result<Nothi
     {
         return Err(Rejection::invalid("A container's log stream cannot be deleted by itself. Delete its log group, or set a retention period.").into());
     }
-    document::change::<LogStream>(
-        api,
-        &LogStream::key(&group, name),
-        |_, stored| match stored {
-            Some(_) => Ok(None),
-            None => Err(not_found()),
-        },
-    )
+    let key = LogStream::key(&group, name);
+    document::change::<LogStream>(api, &key, |_, stored| {
+        stored.map(|_| None).ok_or_else(not_found)
+    })
     .await?;
     Ok(Nothing {})
 }

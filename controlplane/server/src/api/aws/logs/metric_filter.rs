@@ -15,7 +15,7 @@ use crate::api::Api;
 use crate::api::aws::without_nulls;
 use crate::clock;
 use crate::convert::within;
-use crate::error::{ApiError, not_found};
+use crate::error::ApiError;
 use crate::store::document;
 
 /// CloudWatch's limits.
@@ -133,18 +133,9 @@ pub(super) async fn delete(
     api: &Api,
     request: DeleteMetricFilterRequest,
 ) -> Result<Nothing, ApiError> {
-    let missing = || {
-        not_found(
-            "ResourceNotFoundException",
-            "The specified metric filter does not exist.",
-        )
-    };
-    document::change::<MetricFilter>(
-        api,
-        &key(&request.log_group_name, &request.filter_name),
-        |_, known| known.map(|_| None).ok_or_else(missing),
-    )
-    .await?;
+    let key = key(&request.log_group_name, &request.filter_name);
+    let text = "The specified metric filter does not exist.";
+    document::delete::<MetricFilter>(api, &key, "ResourceNotFoundException", text).await?;
     Ok(Nothing {})
 }
 
