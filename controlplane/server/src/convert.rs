@@ -27,6 +27,7 @@ pub(crate) mod volume;
 pub(crate) mod web_acl;
 
 pub(crate) use roadstead_core::rejection::named;
+use std::ops::RangeInclusive;
 use std::time::{Duration, UNIX_EPOCH};
 
 use roadstead_core::{Rejection, Timestamp};
@@ -57,11 +58,7 @@ pub(crate) fn simple_name<'a>(
     max: usize,
     field: &str,
 ) -> Result<&'a str, Rejection> {
-    if (1..=max).contains(&name.len())
-        && name
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
-    {
+    if is_name(name, 1..=max, "-_") {
         return Ok(name);
     }
     Err(Rejection::invalid(format!(
@@ -83,4 +80,10 @@ pub(crate) fn within(length: usize, most: usize, field: &str) -> Result<(), Reje
 pub(crate) fn date(at: Timestamp) -> String {
     let since = Duration::from_millis(at.0.try_into().unwrap_or(0));
     humantime::format_rfc3339_seconds(UNIX_EPOCH + since).to_string()
+}
+
+/// Returns whether a name has an allowed length, and only ASCII letters, digits and characters of `punctuation`.
+pub(crate) fn is_name(name: &str, length: RangeInclusive<usize>, punctuation: &str) -> bool {
+    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || punctuation.contains(letter);
+    length.contains(&name.len()) && name.chars().all(is_allowed)
 }

@@ -7,6 +7,7 @@ mod group;
 pub(in crate::api) mod settings;
 
 use crate::api::operations;
+use crate::convert::is_name;
 use crate::error::{ApiError, fault};
 
 operations! {
@@ -37,9 +38,8 @@ fn invalid(message: impl Into<String>) -> ApiError {
 }
 
 fn check_name(name: &str) -> Result<(), ApiError> {
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
     require(
-        (1..=100).contains(&name.len()) && name.bytes().all(is_allowed),
+        is_name(name, 1..=100, "_+=,.@-"),
         "A name must have 1 to 100 letters, digits or _+=,.@- characters.",
     )
 }

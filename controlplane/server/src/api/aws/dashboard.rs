@@ -6,6 +6,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::api::{Api, operations};
+use crate::convert::is_name;
 use crate::convert::tag::Tags;
 use crate::error::{ApiError, fault, not_found};
 use crate::store::document;
@@ -33,8 +34,7 @@ async fn put(api: &Api, request: DashboardRequest) -> Result<Value, ApiError> {
         body: request.dashboard_body,
         tags: Vec::new(),
     };
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
-    if !(1..=255).contains(&dashboard.name.len()) || !dashboard.name.bytes().all(is_allowed) {
+    if !is_name(&dashboard.name, 1..=255, "-_") {
         return Err(fault(
             "InvalidParameterInput",
             "DashboardName must have 1 to 255 letters, digits, hyphens or underscores.",

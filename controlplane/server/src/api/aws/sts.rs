@@ -14,8 +14,8 @@ use tracing::info;
 use crate::access::policies::trust;
 use crate::api::aws::iam::{identity_provider, managed_policy, policy_document};
 use crate::api::{Api, operations};
-use crate::convert::given;
 use crate::convert::tag::Tags;
+use crate::convert::{given, is_name};
 use crate::error::{ApiError, fault};
 pub(crate) use session::{Credentials, Opened, make, open};
 
@@ -178,8 +178,7 @@ async fn begin(
 ) -> Result<AssumeRoleResponse, ApiError> {
     let refuse = |text: String| ApiError::from(Fault::new("ValidationError", text));
     let Session { name, .. } = &session;
-    let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
-    if !(2..=64).contains(&name.len()) || !name.bytes().all(letter) {
+    if !is_name(name, 2..=64, "_+=,.@-") {
         let text = "RoleSessionName must have 2 to 64 letters, digits and _+=,.@-";
         return Err(refuse(text.to_owned()));
     }

@@ -16,7 +16,7 @@ pub(in crate::api) use self::association::set_default_strategy;
 use crate::api::aws::tags::Tagged;
 use crate::api::{Api, missing, operations};
 use crate::convert::tag::Tags;
-use crate::convert::{given, name};
+use crate::convert::{given, is_name, name};
 use crate::error::{ApiError, fault, in_use, not_found};
 use crate::store::document;
 
@@ -150,11 +150,10 @@ struct CreateCapacityProviderRequest {
 
 async fn create(api: &Api, request: CreateCapacityProviderRequest) -> Result<Value, ApiError> {
     let name = given(request.name.as_deref(), "name")?;
-    let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_-".contains(&byte);
     let is_taken = ["aws", "ecs", "fargate"]
         .iter()
         .any(|prefix| name.to_ascii_lowercase().starts_with(prefix));
-    if name.len() > 255 || !name.bytes().all(letter) || is_taken {
+    if !is_name(name, 1..=255, "_-") || is_taken {
         return Err(refuse(format!(
             "The name '{name}' must have 1 to 255 letters, digits, hyphens and underscores, and not begin with aws, ecs or fargate."
         )));

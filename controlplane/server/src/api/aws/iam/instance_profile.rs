@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 use crate::api::aws::tags::{Tagged, tag_handlers};
 use crate::api::{Api, operations};
 use crate::clock;
-use crate::convert::date;
 use crate::convert::dns::require;
 use crate::convert::tag::{Tag, Tags};
+use crate::convert::{date, is_name};
 use crate::error::{ApiError, limit_exceeded, not_found};
 use crate::store::document;
 
@@ -46,9 +46,8 @@ async fn create(api: &Api, request: ProfileRequest) -> Result<Value, ApiError> {
         tags: request.tags.checked()?,
         created_at: clock::now(),
     };
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
     require(
-        (1..=128).contains(&profile.name.len()) && profile.name.bytes().all(is_allowed),
+        is_name(&profile.name, 1..=128, "_+=,.@-"),
         "InstanceProfileName must have 1 to 128 letters, digits or _+=,.@- characters.",
     )?;
     require(

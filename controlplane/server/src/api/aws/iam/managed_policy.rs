@@ -16,7 +16,7 @@ use crate::api::aws::Nothing;
 use crate::api::aws::tags::{Tagged, tag_handlers};
 use crate::api::{Api, operations};
 use crate::convert::tag::{Tag, Tags};
-use crate::convert::{date, given};
+use crate::convert::{date, given, is_name};
 use crate::error::ApiError;
 use crate::store::document;
 use crate::{clock, id};
@@ -215,8 +215,7 @@ fn checked(text: Option<String>) -> Result<String, Rejection> {
 
 async fn create(api: &Api, request: CreatePolicyRequest) -> Result<Value, ApiError> {
     let name = given(request.policy_name.as_deref(), "PolicyName")?;
-    let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
-    if name.len() > 128 || !name.bytes().all(letter) {
+    if !is_name(name, 1..=128, "_+=,.@-") {
         let text = "PolicyName must have 1 to 128 letters, digits and _+=,.@-.";
         return Err(Rejection::validation(text).into());
     }

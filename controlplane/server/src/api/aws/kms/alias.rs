@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::{find, invalid, page};
 use crate::api::Api;
+use crate::convert::is_name;
 use crate::error::{ApiError, already_exists, not_found};
 use crate::store::document;
 
@@ -21,12 +22,7 @@ pub(super) struct AliasRequest {
 
 pub(super) async fn create(api: &Api, request: AliasRequest) -> Result<Value, ApiError> {
     let name = &request.alias_name;
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"/_-".contains(&byte);
-    if !name.starts_with("alias/")
-        || !(7..=256).contains(&name.len())
-        || !name.bytes().all(is_allowed)
-        || is_aws_managed(name)
-    {
+    if !name.starts_with("alias/") || !is_name(name, 7..=256, "/_-") || is_aws_managed(name) {
         return Err(invalid(
             "AliasName must start with alias/ but not alias/aws/, and have up to 256 letters, digits and /_-.",
         ));

@@ -27,7 +27,7 @@ use crate::api::aws::kms;
 use crate::api::page::{PaginationParams, page};
 use crate::api::roadstead::project::sealed::RESERVED_NAME;
 use crate::convert::tag::Tags;
-use crate::convert::{given, seconds, secret as convert};
+use crate::convert::{given, is_name, seconds, secret as convert};
 use crate::error::{ApiError, in_use, not_found};
 use crate::{clock, id, sealing};
 
@@ -376,8 +376,7 @@ fn version_id(token: Option<String>) -> Result<String, Rejection> {
     let Some(token) = token.filter(|token| !token.is_empty()) else {
         return Ok(id::hex32());
     };
-    let letters = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
-    if (32..=64).contains(&token.len()) && token.bytes().all(letters) {
+    if is_name(&token, 32..=64, "-") {
         return Ok(token);
     }
     Err(Rejection::invalid(

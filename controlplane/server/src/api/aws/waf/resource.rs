@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use super::invalid;
 use crate::api::Api;
 use crate::api::aws::without_nulls;
+use crate::convert::is_name;
 use crate::convert::tag::TagPairs;
 use crate::error::{ApiError, already_exists, fault, not_found};
 use crate::id;
@@ -155,11 +156,7 @@ where
     WafResource<T>: Document,
 {
     let name = &resource.name;
-    if !(1..=128).contains(&name.len())
-        || !name
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
-    {
+    if !is_name(name, 1..=128, "-_") {
         return Err(invalid(
             "Name must have 1 to 128 letters, digits, hyphens or underscores.",
         ));
