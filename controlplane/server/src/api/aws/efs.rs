@@ -75,7 +75,7 @@ fn find(state: &ClusterState, kind: Kind, reference: &str) -> Result<FileSystem,
 type Edit<'a> = dyn Fn(&ClusterState, &mut FileSystem) -> Result<(), ApiError> + Sync + 'a;
 
 /// Edits the file system that [`find`] returns, and returns the result.
-async fn change(
+async fn change_owner(
     api: &Api,
     kind: Kind,
     reference: &str,
@@ -89,6 +89,11 @@ async fn change(
     })
     .await?;
     find(&state, Kind::FileSystem, &id)
+}
+
+/// Changes the file system with this ID or ARN.
+async fn change(api: &Api, reference: &str, edit: &Edit<'_>) -> Result<FileSystem, ApiError> {
+    change_owner(api, Kind::FileSystem, reference, edit).await
 }
 
 /// Returns the page that starts at the key `start`, as a response with the given names for its list and token.

@@ -10,7 +10,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{
-    Kind, MAX_PAGE_SIZE, change, check_token, conflict, find, invalid, page, tag, without_nulls,
+    Kind, MAX_PAGE_SIZE, change, change_owner, check_token, conflict, find, invalid, page, tag,
+    without_nulls,
 };
 use crate::api::Api;
 use crate::convert::tag::{Tag, Tags};
@@ -45,32 +46,27 @@ pub(super) async fn create(
     }
     check(&point)?;
     let id = id::ec2("fsap", None);
-    let system = change(
-        api,
-        Kind::FileSystem,
-        &request.file_system_id,
-        &|_, system| {
-            let points = &mut system.access_points;
-            if let Some((other, _)) = points
-                .iter()
-                .find(|(_, other)| other.client_token == point.client_token)
-            {
-                return Err(conflict(
-                    ErrorKind::AlreadyExists,
-                    "AccessPointAlreadyExists",
-                    format!("Access point {other} already has this client token."),
-                ));
-            }
-            if points.len() >= MAX_ACCESS_POINTS {
-                return Err(limit_exceeded(
-                    "AccessPointLimitExceeded",
-                    format!("A file system can have {MAX_ACCESS_POINTS} access points."),
-                ));
-            }
-            points.insert(id.clone(), point.clone());
-            Ok(())
-        },
-    )
+    let system = change(api, &request.file_system_id, &|_, system| {
+        let points = &mut system.access_points;
+        if let Some((other, _)) = points
+            .iter()
+            .find(|(_, other)| other.client_token == point.client_token)
+        {
+            return Err(conflict(
+                ErrorKind::AlreadyExists,
+                "AccessPointAlreadyExists",
+                format!("Access point {other} already has this client token."),
+            ));
+        }
+        if points.len() >= MAX_ACCESS_POINTS {
+            return Err(limit_exceeded(
+                "AccessPointLimitExceeded",
+                format!("A file system can have {MAX_ACCESS_POINTS} access points."),
+            ));
+        }
+        points.insert(id.clone(), point.clone());
+        Ok(())
+    })
     .await?;
     Ok(description(&api.newest(), &system.id, &id, &point))
 }
@@ -182,7 +178,7 @@ pub(super) async fn delete(
     request: DeleteAccessPointRequest,
 ) -> Result<Value, ApiError> {
     let id = short_name(&request.access_point_id);
-    change(api, Kind::AccessPoint, id, &|_, system| {
+    change_owner(api, Kind::AccessPoint, id, &|_, system| {
         system.access_points.remove(id);
         Ok(())
     })

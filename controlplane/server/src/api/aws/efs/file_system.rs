@@ -207,16 +207,11 @@ pub(super) struct UpdateFileSystemRequest {
 }
 
 pub(super) async fn update(api: &Api, request: UpdateFileSystemRequest) -> Result<Value, ApiError> {
-    let system = change(
-        api,
-        Kind::FileSystem,
-        &request.file_system_id,
-        &|_, system| {
-            let current = system.throughput_mode.clone();
-            let mode = request.throughput_mode.as_deref().unwrap_or(&current);
-            set_throughput(system, Some(mode), request.provisioned_throughput_in_mibps)
-        },
-    )
+    let system = change(api, &request.file_system_id, &|_, system| {
+        let current = system.throughput_mode.clone();
+        let mode = request.throughput_mode.as_deref().unwrap_or(&current);
+        set_throughput(system, Some(mode), request.provisioned_throughput_in_mibps)
+    })
     .await?;
     Ok(description(&api.newest(), &system))
 }

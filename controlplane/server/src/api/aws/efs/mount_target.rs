@@ -11,7 +11,7 @@ use roadstead_wire::ErrorKind;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Kind, change, conflict, find, invalid, page, without_nulls};
+use super::{Kind, change, change_owner, conflict, find, invalid, page, without_nulls};
 use crate::api::Api;
 use crate::api::aws::ec2::resource;
 use crate::error::{ApiError, limit_exceeded, not_found};
@@ -58,27 +58,22 @@ pub(super) async fn create(
         range: subnet.range,
     };
     let id = id::ec2("fsmt", None);
-    let system = change(
-        api,
-        Kind::FileSystem,
-        &request.file_system_id,
-        &|_, system| {
-            let targets = &mut system.mount_targets;
-            if targets
-                .values()
-                .any(|other| other.vpc != target.vpc || other.zone == target.zone)
-            {
-                let message = "Mount targets must be in one VPC and in different zones.";
-                return Err(conflict(
-                    ErrorKind::AlreadyExists,
-                    "MountTargetConflict",
-                    message.to_owned(),
-                ));
-            }
-            targets.insert(id.clone(), target.clone());
-            Ok(())
-        },
-    )
+    let system = change(api, &request.file_system_id, &|_, system| {
+        let targets = &mut system.mount_targets;
+        if targets
+            .values()
+            .any(|other| other.vpc != target.vpc || other.zone == target.zone)
+        {
+            let message = "Mount targets must be in one VPC and in different zones.";
+            return Err(conflict(
+                ErrorKind::AlreadyExists,
+                "MountTargetConflict",
+                message.to_owned(),
+            ));
+        }
+        targets.insert(id.clone(), target.clone());
+        Ok(())
+    })
     .await?;
     Ok(description(&state, &system.id, &id, &target))
 }
@@ -169,7 +164,7 @@ pub(super) struct MountTargetRequest {
 
 pub(super) async fn delete(api: &Api, request: MountTargetRequest) -> Result<Value, ApiError> {
     let id = short_name(&request.mount_target_id);
-    change(api, Kind::MountTarget, id, &|_, system| {
+    change_owner(api, Kind::MountTarget, id, &|_, system| {
         system.mount_targets.remove(id);
         Ok(())
     })
@@ -198,7 +193,7 @@ pub(super) async fn modify_groups(
     request: ModifyMountTargetSecurityGroupsRequest,
 ) -> Result<Value, ApiError> {
     let id = short_name(&request.mount_target_id);
-    change(api, Kind::MountTarget, id, &|state, system| {
+    change_owner(api, Kind::MountTarget, id, &|state, system| {
         if let Some(target) = system.mount_targets.get_mut(id) {
             target.security_groups = groups(state, &target.vpc, &request.security_groups)?;
         }

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::file_system::FileSystemRequest;
-use super::{Kind, change, choice, invalid, not_found, require_backups};
+use super::{change, choice, invalid, not_found, require_backups};
 use crate::api::Api;
 use crate::api::aws::iam::policy_document;
 use crate::error::ApiError;
@@ -23,15 +23,10 @@ pub(super) struct PutFileSystemPolicyRequest {
 
 pub(super) async fn put(api: &Api, request: PutFileSystemPolicyRequest) -> Result<Value, ApiError> {
     policy_document::check_resource_policy(&request.policy)?;
-    let system = change(
-        api,
-        Kind::FileSystem,
-        &request.file_system_id,
-        &|_, system| {
-            system.policy = Some(request.policy.clone());
-            Ok(())
-        },
-    )
+    let system = change(api, &request.file_system_id, &|_, system| {
+        system.policy = Some(request.policy.clone());
+        Ok(())
+    })
     .await?;
     Ok(json!({"FileSystemId": system.id, "Policy": system.policy}))
 }
@@ -48,15 +43,10 @@ pub(super) async fn describe(api: &Api, request: FileSystemRequest) -> Result<Va
 }
 
 pub(super) async fn delete(api: &Api, request: FileSystemRequest) -> Result<Value, ApiError> {
-    change(
-        api,
-        Kind::FileSystem,
-        &request.file_system_id,
-        &|_, system| {
-            system.policy = None;
-            Ok(())
-        },
-    )
+    change(api, &request.file_system_id, &|_, system| {
+        system.policy = None;
+        Ok(())
+    })
     .await?;
     Ok(json!({}))
 }
@@ -79,18 +69,13 @@ pub(super) async fn put_backup(
     request: PutBackupPolicyRequest,
 ) -> Result<Value, ApiError> {
     let enabled = is_enabled("Status", &request.backup_policy.status)?;
-    change(
-        api,
-        Kind::FileSystem,
-        &request.file_system_id,
-        &|state, system| {
-            if enabled {
-                require_backups(state)?;
-            }
-            system.backed_up = enabled;
-            Ok(())
-        },
-    )
+    change(api, &request.file_system_id, &|state, system| {
+        if enabled {
+            require_backups(state)?;
+        }
+        system.backed_up = enabled;
+        Ok(())
+    })
     .await?;
     Ok(json!({"BackupPolicy": {"Status": status(enabled)}}))
 }
@@ -118,15 +103,10 @@ pub(super) async fn put_lifecycle(
     if policies.len() > 3 {
         return Err(invalid("There can be at most 3 LifecyclePolicies."));
     }
-    change(
-        api,
-        Kind::FileSystem,
-        &request.file_system_id,
-        &|_, system| {
-            system.lifecycle.clone_from(policies);
-            Ok(())
-        },
-    )
+    change(api, &request.file_system_id, &|_, system| {
+        system.lifecycle.clone_from(policies);
+        Ok(())
+    })
     .await?;
     Ok(json!({"LifecyclePolicies": policies}))
 }
@@ -154,15 +134,10 @@ pub(super) async fn update_protection(
         "ReplicationOverwriteProtection",
         &request.replication_overwrite_protection,
     )?;
-    let system = change(
-        api,
-        Kind::FileSystem,
-        &request.file_system_id,
-        &|_, system| {
-            system.allows_overwrite = !enabled;
-            Ok(())
-        },
-    )
+    let system = change(api, &request.file_system_id, &|_, system| {
+        system.allows_overwrite = !enabled;
+        Ok(())
+    })
     .await?;
     Ok(protection(&system))
 }
