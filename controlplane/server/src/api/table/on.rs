@@ -12,11 +12,13 @@ pub(crate) mod stack;
 use roadstead_core::id::{SecretName, TaskId};
 use roadstead_core::state::document::file_system::{self, FileSystem};
 use roadstead_core::state::document::kms::{KmsKey, key_arn};
+use roadstead_core::state::document::sns::topic_name;
 use roadstead_core::state::principal::Principal;
 use roadstead_core::{ClusterState, arn};
 use roadstead_wire::json::Value;
 use roadstead_wire::request;
 
+use crate::api::aws::{autoscaling, route53};
 use crate::convert::{self, name};
 
 /// A request whose permissions are being checked.
@@ -39,6 +41,17 @@ impl Subject<'_> {
         let in_arn = text.split_once(kind).filter(|_| text.starts_with("arn:"));
         let name = in_arn.map_or(text, |(_, name)| name);
         self.state.arns().of(service, &format!("{kind}{name}"))
+    }
+
+    /// Returns an ARN for each name in `fields`, where `resource` builds the part after the account.
+    fn each_named(
+        &self,
+        fields: &[&str],
+        service: &str,
+        resource: impl Fn(&str) -> String,
+    ) -> Vec<String> {
+        let arns = self.state.arns();
+        self.each(fields, |name| Some(arns.of(service, &resource(name))))
     }
 }
 
@@ -213,21 +226,16 @@ pub(crate) fn log_group(subject: &Subject<'_>) -> Vec<String> {
 }
 
 pub(crate) fn topic(subject: &Subject<'_>) -> Vec<String> {
-    subject.each(
-        &[
-            "TopicArn",
-            "TargetArn",
-            "SubscriptionArn",
-            "ResourceArn",
-            "Name",
-        ],
-        |text| {
-            Some(subject.state.arns().of(
-                "sns",
-                roadstead_core::state::document::sns::topic_name(text).unwrap_or(text),
-            ))
-        },
-    )
+    let fields = [
+        "TopicArn",
+        "TargetArn",
+        "SubscriptionArn",
+        "ResourceArn",
+        "Name",
+    ];
+    subject.each_named(&fields, "sns", |text| {
+        topic_name(text).unwrap_or(text).to_owned()
+    })
 }
 
 pub(crate) fn event_rule(subject: &Subject<'_>) -> Vec<String> {
@@ -238,13 +246,8 @@ pub(crate) fn event_rule(subject: &Subject<'_>) -> Vec<String> {
 
 pub(crate) fn schedule(subject: &Subject<'_>) -> Vec<String> {
     let group = subject.members.text(&["GroupName"]).unwrap_or("default");
-    subject.each(&["Name"], |name| {
-        Some(
-            subject
-                .state
-                .arns()
-                .of("scheduler", &format!("schedule/{group}/{name}")),
-        )
+    subject.each_named(&["Name"], "scheduler", |name| {
+        format!("schedule/{group}/{name}")
     })
 }
 
@@ -301,7 +304,7 @@ pub(crate) fn hosted_zone(subject: &Subject<'_>) -> Vec<String> {
     subject.each(&["Id", "ResourceId"], |id| {
         Some(format!(
             "arn:aws:route53:::hostedzone/{}",
-            crate::api::aws::route53::short_id(id)
+            route53::short_id(id)
         ))
     })
 }
@@ -317,7 +320,7 @@ pub(crate) fn dns_change(subject: &Subject<'_>) -> Vec<String> {
     subject.each(&["Id"], |id| {
         Some(format!(
             "arn:aws:route53:::change/{}",
-            crate::api::aws::route53::short_id(id)
+            route53::short_id(id)
         ))
     })
 }
@@ -366,24 +369,14 @@ pub(crate) fn waf(subject: &Subject<'_>) -> Vec<String> {
 }
 
 pub(crate) fn new_ip_set(subject: &Subject<'_>) -> Vec<String> {
-    subject.each(&["Name"], |name| {
-        Some(
-            subject
-                .state
-                .arns()
-                .of("wafv2", &format!("regional/ipset/{name}/*")),
-        )
+    subject.each_named(&["Name"], "wafv2", |name| {
+        format!("regional/ipset/{name}/*")
     })
 }
 
 pub(crate) fn new_web_acl(subject: &Subject<'_>) -> Vec<String> {
-    subject.each(&["Name"], |name| {
-        Some(
-            subject
-                .state
-                .arns()
-                .of("wafv2", &format!("regional/webacl/{name}/*")),
-        )
+    subject.each_named(&["Name"], "wafv2", |name| {
+        format!("regional/webacl/{name}/*")
     })
 }
 
@@ -396,7 +389,7 @@ pub(crate) fn kms(subject: &Subject<'_>) -> Vec<String> {
     let keys = references
         .filter_map(|reference| KmsKey::find(state, reference))
         .map(|key| key_arn(state, &key.id));
-    keys.chain(subject.each(&["AliasName"], |name| Some(state.arns().of("kms", name))))
+    keys.chain(subject.each_named(&["AliasName"], "kms", str::to_owned))
         .collect()
 }
 
@@ -415,21 +408,13 @@ pub(crate) fn auto_scaling_group(subject: &Subject<'_>) -> Vec<String> {
     ]
     .concat();
     to_arns(names, &|name| {
-        Some(crate::api::aws::autoscaling::arn(
-            subject.state,
-            "autoScalingGroup",
-            name,
-        ))
+        Some(autoscaling::arn(subject.state, "autoScalingGroup", name))
     })
 }
 
 pub(crate) fn launch_configuration(subject: &Subject<'_>) -> Vec<String> {
     subject.each(&["LaunchConfigurationName"], |name| {
-        Some(crate::api::aws::autoscaling::arn(
-            subject.state,
-            "launchConfiguration",
-            name,
-        ))
+        Some(autoscaling::arn(subject.state, "launchConfiguration", name))
     })
 }
 
