@@ -87,3 +87,8 @@ pub(crate) fn is_name(name: &str, length: RangeInclusive<usize>, punctuation: &s
     let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || punctuation.contains(letter);
     length.contains(&name.len()) && name.chars().all(is_allowed)
 }
+
+/// Returns whether a value passes a request's optional filter.
+pub(crate) fn passes(filter: Option<&String>, value: &str) -> bool {
+    filter.is_none_or(|wanted| wanted == value)
+}

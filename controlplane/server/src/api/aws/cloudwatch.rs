@@ -17,7 +17,7 @@ use crate::api::aws::{Nothing, dashboard, without_nulls};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::tag::Tags;
-use crate::convert::{seconds, within};
+use crate::convert::{passes, seconds, within};
 use crate::error::{ApiError, not_found};
 use crate::store::document;
 
@@ -146,10 +146,7 @@ async fn describe(api: &Api, request: DescribeAlarmsRequest) -> Result<Value, Ap
         let begins = prefix
             .as_ref()
             .is_none_or(|prefix| name.starts_with(prefix));
-        let has_state = request
-            .state_value
-            .as_ref()
-            .is_none_or(|value| value == state.alarm_state(name).name());
+        let has_state = passes(request.state_value.as_ref(), state.alarm_state(name).name());
         wanted && has_state && begins && (names.is_empty() || names.contains(name))
     });
     let alarms = alarms.map(|alarm| {

@@ -9,7 +9,7 @@ use super::{Alarm, AlarmNamesRequest, MAX_NAMES, Nothing, check_owner, find};
 use crate::api::Api;
 use crate::api::aws::without_nulls;
 use crate::clock;
-use crate::convert::{named, seconds, within};
+use crate::convert::{named, passes, seconds, within};
 use crate::error::ApiError;
 use crate::store::document;
 
@@ -135,20 +135,13 @@ pub(super) async fn history(
         Rejection::validation("NextToken is not valid; list again from the beginning")
     })?;
     let state = api.read().await?;
-    let alarms = state.alarms.iter().filter(|(name, _)| {
-        request
-            .alarm_name
-            .as_ref()
-            .is_none_or(|wanted| wanted == *name)
-    });
+    let alarms = state
+        .alarms
+        .iter()
+        .filter(|(name, _)| passes(request.alarm_name.as_ref(), name));
     let mut items: Vec<_> = alarms
         .flat_map(|(name, status)| status.history.iter().rev().map(move |item| (name, item)))
-        .filter(|(_, item)| {
-            request
-                .history_item_type
-                .as_ref()
-                .is_none_or(|wanted| wanted == kind(item.kind))
-        })
+        .filter(|(_, item)| passes(request.history_item_type.as_ref(), kind(item.kind)))
         .collect();
     items.sort_by_key(|(_, item)| item.at);
     items.truncate(left);

@@ -14,7 +14,7 @@ use crate::api::aws::without_nulls;
 use crate::api::page::{Item, PaginationParams, page};
 use crate::api::{Api, operations};
 use crate::clock;
-use crate::convert::{given, name, seconds, task_definition as convert};
+use crate::convert::{given, name, passes, seconds, task_definition as convert};
 use crate::error::ApiError;
 
 operations! {
@@ -276,10 +276,7 @@ async fn list(api: &Api, request: ListDaemonTaskDefinitionsRequest) -> Result<Va
         .filter(|definition| {
             let family = &definition.id.family;
             family.as_str().starts_with(&request.family_prefix)
-                && request
-                    .family
-                    .as_ref()
-                    .is_none_or(|wanted| wanted == family.as_str())
+                && passes(request.family.as_ref(), family.as_str())
                 && (status == "ALL" || status == life(definition).status)
                 && (!only_last
                     || state

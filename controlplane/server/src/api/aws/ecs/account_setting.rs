@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::api::{Api, operations};
-use crate::convert::given;
+use crate::convert::{given, passes};
 use crate::error::ApiError;
 use crate::store::document;
 
@@ -97,14 +97,8 @@ async fn list(api: &Api, request: ListAccountSettingsRequest) -> Result<Value, A
         settings.sort_by(|one, other| one.name.cmp(&other.name));
     }
     settings.retain(|setting| {
-        request
-            .name
-            .as_ref()
-            .is_none_or(|name| setting.name == *name)
-            && request
-                .value
-                .as_ref()
-                .is_none_or(|value| setting.value == *value)
+        passes(request.name.as_ref(), &setting.name)
+            && passes(request.value.as_ref(), &setting.value)
     });
     Ok(json!({"settings": settings}))
 }

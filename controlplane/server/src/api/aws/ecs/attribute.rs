@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::cluster;
 use crate::api::{Api, operations};
-use crate::convert::{name, within};
+use crate::convert::{name, passes, within};
 use crate::error::{ApiError, not_found};
 
 /// ECS's limit on attributes per request.
@@ -70,9 +70,8 @@ async fn list(api: &Api, request: ListAttributesRequest) -> Result<Value, ApiErr
         })
     });
     let wanted = all.filter(|attribute| {
-        let (name, value) = (&request.attribute_name, &request.attribute_value);
-        name.as_ref().is_none_or(|name| attribute.name == *name)
-            && value.as_ref().is_none_or(|value| attribute.value == *value)
+        passes(request.attribute_name.as_ref(), &attribute.name)
+            && passes(request.attribute_value.as_ref(), &attribute.value)
     });
     Ok(json!({"attributes": wanted.collect::<Vec<_>>()}))
 }

@@ -16,7 +16,7 @@ use crate::api::aws::Nothing;
 use crate::api::aws::tags::{Tagged, tag_handlers};
 use crate::api::{Api, operations};
 use crate::convert::tag::{Tag, Tags};
-use crate::convert::{date, given, is_name};
+use crate::convert::{date, given, is_name, passes};
 use crate::error::ApiError;
 use crate::store::document;
 use crate::{clock, id};
@@ -99,12 +99,7 @@ async fn list_entities(
 ) -> Result<Value, ApiError> {
     let (state, arn) = (api.read().await?, &request.policy_arn);
     check_policy_exists(&state, arn)?;
-    let includes = |kind: &str| {
-        request
-            .entity_filter
-            .as_ref()
-            .is_none_or(|filter| filter == kind)
-    };
+    let includes = |kind: &str| passes(request.entity_filter.as_ref(), kind);
     let roles = state
         .roles
         .values()

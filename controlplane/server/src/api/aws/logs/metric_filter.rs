@@ -14,7 +14,7 @@ use super::{DEFAULT_PAGE, Nothing, group, limit, pattern};
 use crate::api::Api;
 use crate::api::aws::without_nulls;
 use crate::clock;
-use crate::convert::within;
+use crate::convert::{passes, within};
 use crate::error::ApiError;
 use crate::store::document;
 
@@ -161,17 +161,10 @@ pub(super) async fn describe(
         .transpose()?;
     let mut filters = document::readable::<MetricFilter>(&state);
     filters.retain(|filter| {
-        let wanted = [
-            (&group, &filter.group),
-            (
-                &request.metric_namespace,
-                &filter.transformation.metric_namespace,
-            ),
-            (&request.metric_name, &filter.transformation.metric_name),
-        ];
-        wanted
-            .iter()
-            .all(|(wanted, own)| wanted.as_ref().is_none_or(|wanted| wanted == *own))
+        let metric = &filter.transformation;
+        passes(group.as_ref(), &filter.group)
+            && passes(request.metric_namespace.as_ref(), &metric.metric_namespace)
+            && passes(request.metric_name.as_ref(), &metric.metric_name)
             && filter.name.starts_with(&request.filter_name_prefix)
             && key(&filter.group, &filter.name) >= request.next_token
     });
