@@ -194,7 +194,7 @@ impl Sealing {
             return Ok(key);
         }
         let mut all_answered = true;
-        for member in self.others() {
+        for member in self.node.other_endpoints() {
             match self.fetch(&member, fingerprint).await {
                 Ok(bytes) => {
                     let key = Key::from_bytes(&bytes)?;
@@ -241,7 +241,7 @@ impl Sealing {
         let key = self.store.save(Key::generate()?)?;
         let members = self.node.members().len();
         let mut kept = 1;
-        for member in self.others() {
+        for member in self.node.other_endpoints() {
             kept += usize::from(self.give(&member, &key).await.is_ok());
         }
         if kept * 2 <= members {
@@ -249,15 +249,6 @@ impl Sealing {
             return Err(SealingError::NoMajority { kept, members });
         }
         Ok(key)
-    }
-
-    fn others(&self) -> Vec<Endpoint> {
-        let own = self.node.id();
-        let members = self.node.members().into_iter();
-        let others = members.filter(|member| member.id != own);
-        others
-            .filter_map(|member| member.endpoint.parse().ok())
-            .collect()
     }
 
     async fn fetch(&self, member: &Endpoint, fingerprint: &str) -> Result<Vec<u8>, Status> {

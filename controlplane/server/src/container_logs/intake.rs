@@ -112,7 +112,7 @@ impl ContainerLogs {
     }
 
     async fn keep_twice(&self, copies: Vec<LogCopy>, source: &str) -> Result<(), Status> {
-        let mut others = self.others();
+        let mut others = self.node.other_endpoints();
         // Always the same server for one source, so that its copy has no gaps.
         let first = source.bytes().map(usize::from).sum::<usize>() % others.len().max(1);
         others.rotate_left(first);

@@ -166,11 +166,15 @@ impl ContainerLogs {
         request: Request,
     ) -> Vec<(Endpoint, T)> {
         let request = &request;
-        let calls = self.others().into_iter().map(|member| async move {
-            self.ask(&member, request)
-                .await
-                .map(|response| (member, response))
-        });
+        let calls = self
+            .node
+            .other_endpoints()
+            .into_iter()
+            .map(|member| async move {
+                self.ask(&member, request)
+                    .await
+                    .map(|response| (member, response))
+            });
         join_all(calls).await.into_iter().flatten().collect()
     }
 
@@ -250,15 +254,6 @@ impl ContainerLogs {
             .lock()
             .insert(member.clone(), client.clone());
         Ok(client)
-    }
-
-    pub(super) fn others(&self) -> Vec<Endpoint> {
-        self.node
-            .members()
-            .into_iter()
-            .filter(|member| member.id != self.node.id())
-            .filter_map(|member| member.endpoint.parse().ok())
-            .collect()
     }
 }
 

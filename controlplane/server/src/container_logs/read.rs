@@ -118,16 +118,20 @@ impl ContainerLogs {
         let mut stored = self
             .streams_here(cluster.to_string(), name.to_owned())
             .await?;
-        let calls = self.others().into_iter().map(|member| async move {
-            let request = raft::ListLogsRequest {
-                cluster: cluster.to_string(),
-                name: name.to_owned(),
-            };
-            self.call(&member, |mut client| async move {
-                client.list_logs(request).await
-            })
-            .await
-        });
+        let calls = self
+            .node
+            .other_endpoints()
+            .into_iter()
+            .map(|member| async move {
+                let request = raft::ListLogsRequest {
+                    cluster: cluster.to_string(),
+                    name: name.to_owned(),
+                };
+                self.call(&member, |mut client| async move {
+                    client.list_logs(request).await
+                })
+                .await
+            });
         stored.extend(
             join_all(calls)
                 .await
@@ -198,8 +202,8 @@ impl ContainerLogs {
         if matches!(&here, Ok(Some(part)) if part.begin == from) {
             return here;
         }
-        let mut calls =
-            FuturesUnordered::from_iter(self.others().into_iter().map(|member| async move {
+        let mut calls = FuturesUnordered::from_iter(self.node.other_endpoints().into_iter().map(
+            |member| async move {
                 let request = raft::ReadLogRequest {
                     task_id: task.to_owned(),
                     container: container.to_owned(),
@@ -209,7 +213,8 @@ impl ContainerLogs {
                     client.read_log(request).await
                 })
                 .await
-            }));
+            },
+        ));
         let (mut later, mut failures) = (Vec::new(), Vec::new());
         while let Some(response) = calls.next().await {
             match response.map(|part| Part {

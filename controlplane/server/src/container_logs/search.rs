@@ -142,7 +142,11 @@ impl ContainerLogs {
                 .map(|stream| stream.group.clone())
                 .collect(),
             logs: plan.streams.len(),
-            absent_servers: self.others().len().saturating_sub(members.len()),
+            absent_servers: self
+                .node
+                .other_endpoints()
+                .len()
+                .saturating_sub(members.len()),
             search: Search::new(
                 plan,
                 matcher,

@@ -223,7 +223,7 @@ impl ContainerLogs {
         let removals = Vec::from_iter(
             empty.map(|(key, _)| document::removal::<monitoring::LogStream>(&state, key)),
         );
-        if !removals.is_empty() && members.len() == self.others().len() {
+        if !removals.is_empty() && members.len() == self.node.other_endpoints().len() {
             // After a change of leader, the new one does this.
             drop(self.node.propose(removals).await);
         }

@@ -46,7 +46,7 @@ impl Metrics {
     /// Sends a batch to the other servers, waiting only for those that acknowledged the previous one.
     pub(super) async fn copy(self: &Arc<Self>, batch: &Batch) {
         let mut awaited = Vec::new();
-        for member in self.others() {
+        for member in self.node.other_endpoints() {
             let missed = self.copies.missed.lock().contains(&member);
             let request = CopyMetricsRequest {
                 batch: batch.0.clone(),
@@ -79,7 +79,7 @@ impl Metrics {
         sleep(AFTER_START).await;
         loop {
             let mut has_compared = false;
-            for member in self.others() {
+            for member in self.node.other_endpoints() {
                 match self.fetch_from(&member).await {
                     Ok(()) => has_compared = true,
                     Err(status) => {
@@ -148,17 +148,6 @@ impl Metrics {
             .lock()
             .insert(member.clone(), channel.clone());
         Ok(MetricCopiesClient::new(channel))
-    }
-
-    fn others(&self) -> Vec<Endpoint> {
-        let others = self
-            .node
-            .members()
-            .into_iter()
-            .filter(|member| member.id != self.node.id());
-        others
-            .filter_map(|member| member.endpoint.parse().ok())
-            .collect()
     }
 }
 

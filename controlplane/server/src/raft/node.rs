@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use openraft::error::{ForwardToLeader, InitializeError};
 use openraft::{BasicNode, Raft, StoredMembership};
-use roadstead_client::{Backoff, Credentials};
+use roadstead_client::{Backoff, Credentials, Endpoint};
 use roadstead_core::state::encoding::encode_commands;
 use roadstead_core::state::trust::Trust;
 use roadstead_core::{ClusterState, Command, Rejection};
@@ -390,6 +390,15 @@ impl Node {
             votes: voters.contains(id),
         };
         membership.nodes().map(member).collect()
+    }
+
+    /// Returns the endpoints of all members but this one.
+    pub(crate) fn other_endpoints(&self) -> Vec<Endpoint> {
+        let members = self.members().into_iter();
+        let others = members.filter(|member| member.id != self.id());
+        others
+            .filter_map(|member| member.endpoint.parse().ok())
+            .collect()
     }
 
     /// Waits until raft has stopped for good, and returns why.
