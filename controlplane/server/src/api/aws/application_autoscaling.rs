@@ -13,7 +13,6 @@ use roadstead_core::state::document::scalable_target::{
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::state::service::scaling::service_of;
 use roadstead_core::{ClusterState, Exception, Timestamp};
-use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -23,7 +22,7 @@ use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::seconds;
 use crate::convert::tag::{TagMap, Tags};
-use crate::error::{ApiError, not_found};
+use crate::error::{ApiError, fault, not_found};
 use crate::store::document;
 use resource_id::{ResourceId, as_written, selects};
 
@@ -68,7 +67,7 @@ fn tagged(state: &ClusterState, wanted: &str) -> Result<Tagged, ApiError> {
 }
 
 fn invalid(text: impl Into<String>) -> ApiError {
-    Fault::new("ValidationException", text).into()
+    fault("ValidationException", text)
 }
 
 fn missing(resource: &str) -> ApiError {

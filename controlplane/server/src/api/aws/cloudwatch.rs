@@ -8,7 +8,6 @@ use roadstead_core::scaling::alarm_rule::all;
 use roadstead_core::scaling::policy_rule::{TRACKING_PREFIX, tracking_alarms};
 use roadstead_core::state::document::alarm::{Alarm, PutMetricAlarmRequest, arn};
 use roadstead_core::{ClusterState, Rejection};
-use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -18,7 +17,7 @@ use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::tag::Tags;
 use crate::convert::{passes, seconds, within};
-use crate::error::{ApiError, not_found};
+use crate::error::{ApiError, fault, not_found};
 use crate::store::document;
 
 /// Per-request limit.
@@ -85,7 +84,7 @@ fn check_owner(state: &ClusterState, name: &str) -> Result<(), Rejection> {
 
 async fn put(api: &Api, mut request: PutMetricAlarmRequest) -> Result<Nothing, ApiError> {
     let name = request.alarm_name.clone();
-    let refuse = |text: &str| Err(Fault::new("ValidationError", text).into());
+    let refuse = |text: &str| Err(fault("ValidationError", text));
     if name.is_empty() || name.len() > 255 {
         return refuse("AlarmName must have 1 to 255 characters");
     }

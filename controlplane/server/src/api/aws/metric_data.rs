@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::api::{Api, operations};
-use crate::error::ApiError;
+use crate::error::{ApiError, fault};
 use crate::metrics::{self, cloudwatch};
 
 operations! {
@@ -146,7 +146,7 @@ fn time(text: &str, member: &str) -> Result<u64, ApiError> {
 }
 
 fn invalid(text: impl Into<String>) -> ApiError {
-    Fault::new("InvalidParameterValue", text).into()
+    fault("InvalidParameterValue", text)
 }
 
 impl From<MetricsError> for ApiError {

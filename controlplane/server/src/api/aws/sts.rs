@@ -176,7 +176,7 @@ async fn begin(
     session: Session,
     duration: Option<i32>,
 ) -> Result<AssumeRoleResponse, ApiError> {
-    let refuse = |text: String| ApiError::from(Fault::new("ValidationError", text));
+    let refuse = |text: String| fault("ValidationError", text);
     let Session { name, .. } = &session;
     if !is_name(name, 2..=64, "_+=,.@-") {
         let text = "RoleSessionName must have 2 to 64 letters, digits and _+=,.@-";

@@ -11,7 +11,6 @@ use roadstead_core::state::document::security_group::{
 use roadstead_core::state::document::vpc::{Vpc, default_vpc_id};
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_proto::ecs;
-use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -20,7 +19,7 @@ use super::tag::{Edit, TagSpecification};
 use super::{not_found, required, resource};
 use crate::api::Api;
 use crate::convert::tag::Tags;
-use crate::error::{ApiError, already_exists, in_use};
+use crate::error::{ApiError, already_exists, fault, in_use};
 use crate::id;
 use crate::store::document;
 use permission::permissions;
@@ -210,7 +209,7 @@ pub(super) async fn delete(
             let text = format!(
                 "the specified group: \"{id}\" name: \"{DEFAULT}\" cannot be deleted by a user"
             );
-            return Err(Fault::new("CannotDelete", text).into());
+            return Err(fault("CannotDelete", text));
         }
         if let Some(user) = user_of(state, &id)? {
             let text = format!("resource {id} has a dependent object: {user}");

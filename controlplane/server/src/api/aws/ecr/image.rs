@@ -2,14 +2,13 @@
 
 use roadstead_core::state::registry::{Contents, Digest, Reference, RepositoryChange};
 use roadstead_core::{ClusterState, Exception, Rejection};
-use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{about, page_of, scan, without_nulls};
 use crate::api::Api;
 use crate::convert::{seconds, within};
-use crate::error::{ApiError, already_exists};
+use crate::error::{ApiError, already_exists, fault};
 use crate::registry::manifest::Manifest;
 use crate::registry::{self, Referrers};
 
@@ -139,11 +138,10 @@ pub(super) async fn put(api: &Api, request: PutImageRequest) -> Result<Value, Ap
     )?;
     let id = ImageId::from_digest(&manifest.digest, request.image_tag.as_ref());
     if request.image_digest.is_some() && request.image_digest != id.image_digest {
-        return Err(Fault::new(
+        return Err(fault(
             "ImageDigestDoesNotMatchException",
             format!("The manifest has the digest {}.", manifest.digest),
-        )
-        .into());
+        ));
     }
     if id.find(&state.repository(name)?).is_ok() && state.registry.blob(&manifest.digest).is_ok() {
         return Err(already_exists(

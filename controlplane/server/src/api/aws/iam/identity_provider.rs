@@ -5,7 +5,6 @@ use roadstead_core::policy::Context;
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::document::identity_provider::Provider;
 use roadstead_core::{ClusterState, Exception, Rejection};
-use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -15,7 +14,7 @@ use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::tag::{Tag, Tags};
 use crate::convert::{date, given};
-use crate::error::ApiError;
+use crate::error::{ApiError, fault};
 use crate::issuer::{self, Claims, TokenError};
 use crate::store::document;
 
@@ -49,7 +48,7 @@ pub(in crate::api) async fn identify(
     state: &ClusterState,
     token: &str,
 ) -> Result<Identity, ApiError> {
-    let invalid = |text: &str| ApiError::from(Fault::new("InvalidIdentityToken", text));
+    let invalid = |text: &str| fault("InvalidIdentityToken", text);
     let issuer =
         issuer::claimed(token).ok_or_else(|| invalid("The token is not a JSON Web Token"))?;
     let url = issuer.trim_start_matches("https://");
@@ -61,12 +60,8 @@ pub(in crate::api) async fn identify(
     })?;
     let claims = api.services.issuers.verify(&provider.url, token).await;
     let claims: Claims = claims.map_err(|error| match error {
-        TokenError::Expired => {
-            ApiError::from(Fault::new("ExpiredTokenException", error.to_string()))
-        }
-        TokenError::Unreachable(_) => {
-            ApiError::from(Fault::new("IDPCommunicationError", error.to_string()))
-        }
+        TokenError::Expired => fault("ExpiredTokenException", error.to_string()),
+        TokenError::Unreachable(_) => fault("IDPCommunicationError", error.to_string()),
         TokenError::Invalid(_) => invalid(&error.to_string()),
     })?;
     let audience = claims.texts("aud");

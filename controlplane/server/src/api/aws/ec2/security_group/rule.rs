@@ -3,7 +3,6 @@
 
 use roadstead_core::ClusterState;
 use roadstead_core::state::document::security_group::Rule;
-use roadstead_wire::Fault;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -13,7 +12,7 @@ use crate::api::Api;
 use crate::api::aws::ec2::filter::{Filter, fits, of_tags};
 use crate::api::aws::ec2::tag::Edit;
 use crate::api::aws::ec2::{not_found, resource};
-use crate::error::{ApiError, already_exists, limit_exceeded};
+use crate::error::{ApiError, already_exists, fault, limit_exceeded};
 
 const MAX_RULES: usize = 200;
 
@@ -226,7 +225,7 @@ pub(in crate::api::aws::ec2) async fn modify(
         for (id, rules) in &wanted {
             let [rule] = rules.as_slice() else {
                 let text = format!("Rule {id} must have exactly one source or destination");
-                return Err(Fault::new("InvalidParameterValue", text).into());
+                return Err(fault("InvalidParameterValue", text));
             };
             let mut known = group.rules.iter_mut();
             let known = known

@@ -6,7 +6,6 @@ use roadstead_core::state::document::vpc::Subnet;
 use roadstead_core::state::load_balancer::LoadBalancerSettings;
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::elb::{SetSecurityGroupsRequest, SetSecurityGroupsResponse};
-use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -14,7 +13,7 @@ use super::{change, zones};
 use crate::api::Api;
 use crate::api::aws::ec2;
 use crate::convert::name;
-use crate::error::{ApiError, not_found};
+use crate::error::{ApiError, fault, not_found};
 
 /// Rejects unknown subnets and security groups.
 pub(super) fn check(state: &ClusterState, settings: &LoadBalancerSettings) -> Result<(), ApiError> {
@@ -26,7 +25,7 @@ pub(super) fn check(state: &ClusterState, settings: &LoadBalancerSettings) -> Re
     for group in &settings.security_groups {
         if security_group::find(state, group)?.is_none() {
             let text = format!("The security group '{group}' does not exist");
-            return Err(Fault::new("InvalidSecurityGroup", text).into());
+            return Err(fault("InvalidSecurityGroup", text));
         }
     }
     Ok(())

@@ -1,14 +1,13 @@
 //! Service-linked roles. Roadstead does not need them, but Terraform and scripts create them anyway.
 
 use roadstead_core::{Exception, Rejection};
-use roadstead_wire::Fault;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{CreateRoleRequest, RoleRequest, create, delete};
 use crate::api::Api;
 use crate::convert::given;
-use crate::error::ApiError;
+use crate::error::{ApiError, fault};
 
 const NAMES: [(&str, &str); 3] = [
     ("ecs.amazonaws.com", "AWSServiceRoleForECS"),
@@ -55,7 +54,7 @@ pub(super) async fn create_linked(
         // Match AWS's error.
         ApiError::Rejected(known) if known.exception == Exception::EntityAlreadyExists => {
             let text = format!("Service role name {name} has been taken in this account.");
-            Fault::new("InvalidInput", text).into()
+            fault("InvalidInput", text)
         }
         refusal => refusal,
     })
