@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use roadstead_core::state::document::DocumentKind;
-use roadstead_core::state::document::stack::Binding;
+use roadstead_core::state::document::stack::{Binding, Stack};
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::console::{
     DeleteStackBindingsRequest, ListStackBindingsRequest, StackBinding, StackBindingAttribute,
@@ -56,13 +56,20 @@ fn is_binding_name(name: &str) -> bool {
     }
 }
 
+/// A nested stack that exists can also be bound under its generated name.
+pub(super) fn of_stack(
+    state: &ClusterState,
+    stack: &Stack,
+) -> Result<BTreeMap<String, Binding>, Rejection> {
+    let mut bindings = under(state, &stack.name)?;
+    bindings.extend(under(state, stack.path())?);
+    Ok(bindings)
+}
+
 /// Returns the bindings of the stack with this path, and of its nested stacks.
 ///
 /// An unreadable binding is an error. Without it, the stack would create the resource.
-pub(super) fn of_stack(
-    state: &ClusterState,
-    path: &str,
-) -> Result<BTreeMap<String, Binding>, Rejection> {
+fn under(state: &ClusterState, path: &str) -> Result<BTreeMap<String, Binding>, Rejection> {
     let start = prefix(path);
     let mut bindings = BTreeMap::new();
     for (key, _) in state.documents_under(DocumentKind::StackBinding, start.clone()) {
@@ -72,7 +79,7 @@ pub(super) fn of_stack(
 }
 
 fn describe(state: &ClusterState, stack: &str) -> Result<StackBindingList, ApiError> {
-    let bindings = of_stack(state, stack)?
+    let bindings = under(state, stack)?
         .into_iter()
         .map(|(name, binding)| StackBinding {
             name: Some(name),

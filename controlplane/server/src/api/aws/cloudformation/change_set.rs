@@ -219,7 +219,7 @@ pub(super) async fn execute(api: &Api, request: ChangeSetRequest) -> Result<Noth
     let definition = storage::definition(api, &stack, &change_set.definition).await?;
     let (imports, bindings) = (
         imports::values(&state, &stack, &|_| true)?,
-        binding::of_stack(&state, stack.path())?,
+        binding::of_stack(&state, &stack)?,
     );
     let is_current = definition
         .imports

@@ -56,7 +56,7 @@ pub(super) fn values(
         }
     }
 
-    let bindings = binding::of_stack(state, stack.path())?.into_iter();
+    let bindings = binding::of_stack(state, stack)?.into_iter();
     values.extend(bindings.filter_map(|(name, binding)| {
         Some((name.strip_prefix(EXPORT_PREFIX)?.to_owned(), binding.value))
     }));
