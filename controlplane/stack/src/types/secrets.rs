@@ -211,6 +211,13 @@ fn put_parameter(change: &mut Change<'_>) -> Progress {
         // A pipeline may have written a newer value, even as a SecureString. The API needs a value in every request.
         let query = json!({"Names": [change.id], "WithDecryption": true});
         let response = change.call("ssm:GetParameters", query)?;
+        let is_secure = response["Parameters"][0]["Type"] == "SecureString";
+        if is_secure && change.changed(&["Type"]) && !change.changed(&["Value"]) {
+            return Err(failure(
+                "The parameter has become a SecureString, and a new Type would expose its value. Change Value too.",
+            ));
+        }
+
         for property in ["Type", "Value"] {
             let live = at(&response["Parameters"][0], property);
             let value = change.overwrite(property, live);

@@ -290,6 +290,11 @@ async fn a_placeholder_that_became_a_secure_string_survives_an_update_and_a_roll
     resources["Value"]["Properties"]["Description"] = "a token".into();
     update(&server, &resources).await;
     roll_back(&server, &json!({"Value": parameter("/value", "new")})).await;
+    resources["Value"]["Properties"]["Type"] = "StringList".into();
+    let template = json!({"Resources": resources});
+    server
+        .deploy("app", &template, Status::UpdateRollbackComplete)
+        .await;
 
     let request = json!({"Name": "/value", "WithDecryption": true});
     let response = server.ok("ssm:GetParameter", request).await;
