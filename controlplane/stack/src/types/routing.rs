@@ -73,7 +73,8 @@ pub(super) const TYPES: &[ResourceType] = &[
         name: "AWS::EC2::Route",
         properties: properties! {
             Replacing: RouteTableId, DestinationCidrBlock, DestinationIpv6CidrBlock, DestinationPrefixListId;
-            Updatable: GatewayId, NatGatewayId, EgressOnlyInternetGatewayId, TransitGatewayId, VpcPeeringConnectionId;
+            Updatable: GatewayId, NatGatewayId, EgressOnlyInternetGatewayId, TransitGatewayId, VpcPeeringConnectionId,
+                InstanceId, NetworkInterfaceId;
         },
         put: |change| {
             change.join_id(DESTINATION);

@@ -241,6 +241,8 @@ types:
       - {NatGatewayId: null, GatewayId: <Gateway>}
       - {NatGatewayId: null, TransitGatewayId: tgw-1}
       - {NatGatewayId: null, VpcPeeringConnectionId: pcx-1}
+      - {NatGatewayId: null, InstanceId: i-1}
+      - {NatGatewayId: null, NetworkInterfaceId: eni-1}
     read: {"ec2:DescribeRouteTables": {}}
   AWS::EC2::SubnetRouteTableAssociation:
     base: {SubnetId: <Subnet>, RouteTableId: <Routes>}
