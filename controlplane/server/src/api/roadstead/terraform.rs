@@ -309,6 +309,7 @@ type Stop = Box<PlanFinding>;
 fn stop(error: ApiError) -> Stop {
     match error.kind() {
         ErrorKind::Invalid => finding("REJECTED", "requests", &error.into_message()),
+        ErrorKind::NotFound => not_checked(&format!("{DOUBT} {}", error.into_message())),
         // Terraform may have other permissions, and it deletes or adopts resources.
         _ => not_checked(&error.into_message()),
     }
