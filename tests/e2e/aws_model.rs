@@ -9,7 +9,7 @@ async fn every_accepted_field_is_read_back_changed_and_cleared() -> anyhow::Resu
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test-extended`"]
+#[ignore = "takes a minute: `make test-long`"]
 async fn concurrent_creates_of_every_resource_have_the_outcome_of_sequential_ones()
 -> anyhow::Result<()> {
     run_script(Cluster::control_plane_alone().await?, "race.py").await

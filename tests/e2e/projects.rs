@@ -158,7 +158,7 @@ async fn the_deployment_and_incident_procedures_work() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test-extended`"]
+#[ignore = "takes a minute: `make test-long`"]
 async fn production_displaces_a_preview_when_full_hosts_lose_one() -> anyhow::Result<()> {
     run_with_faults("projects/full_hosts", 3, &[], tempfile::tempdir()?.path()).await
 }
