@@ -301,7 +301,7 @@ pub(super) async fn definition(
             .map(|name| format!("{name:.30}"))
             .collect(),
         imports: imports::permitted(api, &state, stack)?,
-        bindings: binding::of_stack(&state, &stack)?,
+        bindings: binding::of_stack(&state, stack)?,
         zones: if deployed.is_some() {
             previous.zones.clone()
         } else {
