@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Subcommand;
-use roadstead_base::config::{self, ConfigError};
+use roadstead_base::config::{self, AccountFlag, ConfigError};
 use roadstead_base::connection::Connection;
 use roadstead_base::context::dev::{DEFAULT_DATA_DIR, socket};
 use roadstead_base::context::{Context, ContextFile};
@@ -85,12 +85,16 @@ struct Settings {
         value_name = "HOST[:PORT]"
     )]
     insecure_registries: Vec<String>,
+    #[command(flatten)]
+    account: AccountFlag,
 }
 
 /// The resolved configuration of all roles.
 struct Plan {
     data_dir: PathBuf,
     endpoint: Endpoint,
+    /// The account, if the user has chosen one.
+    account: Option<String>,
     server: roadstead_server::Config,
     agent_settings: agent::Settings,
     agent: roadstead_agent::Config,
@@ -158,6 +162,8 @@ fn resolve(settings: Settings) -> Result<Plan, ConfigError> {
         ..agent::Settings::default()
     };
     let mut server = roadstead_server::Config::new(1, data_dir.join("server"), socket(&data_dir));
+    let account = settings.account.twelve_digits()?;
+    server.account = account.clone().unwrap_or(server.account);
     server.aws = Some(aws_address());
     // curl and browsers resolve `*.localhost` to this machine.
     server.load_balancer_domain = Some("localhost".to_owned());
@@ -165,6 +171,7 @@ fn resolve(settings: Settings) -> Result<Plan, ConfigError> {
     agent.aws = real_aws(roadstead_aws::Settings::from_environment(None));
     server.aws_client = roadstead_aws::Client::new(agent.aws.clone());
     Ok(Plan {
+        account,
         server,
         agent,
         lb: roadstead_lb::Config {
@@ -215,6 +222,7 @@ async fn live(roles: Roles, plan: Plan, stop: CancellationToken) -> Result<(), E
     let Plan {
         data_dir,
         endpoint,
+        account,
         server,
         agent,
         lb,
@@ -248,7 +256,8 @@ async fn live(roles: Roles, plan: Plan, stop: CancellationToken) -> Result<(), E
         ended.map_err(anyhow::Error::from)
     })?;
     ready::leader(&connection).await?;
-    ready::cluster(&connection, CLUSTER).await?;
+    let cluster_arn = ready::cluster(&connection, CLUSTER).await?;
+    check_account(account.as_deref(), &cluster_arn)?;
 
     for (role, id, directory) in maintained {
         Maintenance::new(role, id, directory, control_plane.clone(), None).begin(&stop);
@@ -279,6 +288,16 @@ async fn live(roles: Roles, plan: Plan, stop: CancellationToken) -> Result<(), E
     ))?;
     stop.cancelled().await;
     Ok(())
+}
+
+/// An existing data directory keeps the account of its first start.
+fn check_account(requested: Option<&str>, cluster_arn: &str) -> Result<(), Error> {
+    match requested.zip(cluster_arn.split(':').nth(4)) {
+        Some((requested, stored)) if requested != stored => Err(Error::InvalidInput(format!(
+            "--account: this control plane has the account {stored}, which cannot be changed; to delete its data and start again, run `ctl dev down`"
+        ))),
+        _ => Ok(()),
+    }
 }
 
 /// Returns the startup banner, with suggested next commands.
@@ -338,7 +357,21 @@ mod tests {
             subnet: None,
             registry_auth: None,
             insecure_registries: Vec::new(),
+            account: AccountFlag::default(),
         }
+    }
+
+    #[test]
+    fn an_account_reaches_the_server_and_cannot_change_later() {
+        let mut settings = settings("/data");
+        settings.account.account = Some("123456789012".into());
+        assert_eq!(resolve(settings).unwrap().server.account, "123456789012");
+
+        let arn = "arn:aws:ecs:us-east-1:123456789012:cluster/default";
+        assert!(check_account(None, arn).is_ok());
+        assert!(check_account(Some("123456789012"), arn).is_ok());
+        let error = check_account(Some("000000000000"), arn).unwrap_err();
+        assert!(error.to_string().contains("ctl dev down"), "{error}");
     }
 
     #[test]

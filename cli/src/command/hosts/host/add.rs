@@ -53,6 +53,7 @@ pub(super) async fn run(args: &Args, connection: &Connection) -> Result<(), Erro
         binaries: &binaries,
         issuer,
         timeout_seconds: options.timeout,
+        account: None,
     };
     installer.run(&hosts, &mut None).await?;
     show(

@@ -1,6 +1,7 @@
 //! `ctl cluster bootstrap`
 
 use roadstead_base::backup_file::RecoveryKey;
+use roadstead_base::config::AccountFlag;
 use roadstead_base::context::{self, ContextFile, Environment, Globals};
 use roadstead_base::error::Error;
 
@@ -27,6 +28,8 @@ pub(crate) struct Args {
     /// Do not log this machine in to the new cluster.
     #[arg(long, conflicts_with = "name")]
     no_login: bool,
+    #[command(flatten)]
+    account: AccountFlag,
 }
 
 /// The server applies the same rule, but only after the installation.
@@ -58,6 +61,7 @@ pub(crate) async fn run(
             "this command creates a new control plane; omit --endpoint, --cluster and --region, and unset ROADSTEAD_ENDPOINT and ROADSTEAD_CLUSTER".to_owned(),
         ));
     }
+    let account = args.account.twelve_digits()?;
     let options = &args.options;
     let servers = server_count(args.servers, options.hosts.len())?;
     let mut binaries = binary::load(&options.binaries)?;
@@ -96,6 +100,7 @@ pub(crate) async fn run(
         binaries: &binaries,
         issuer,
         timeout_seconds: options.timeout,
+        account,
     };
     let mut recovery_key = None;
     let installed = installer.run(&hosts, &mut recovery_key).await;

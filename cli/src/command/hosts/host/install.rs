@@ -35,6 +35,8 @@ pub(super) struct Installer<'a> {
     pub(super) binaries: &'a Binaries,
     pub(super) issuer: Issuer<'a>,
     pub(super) timeout_seconds: i32,
+    /// The account of a new control plane. The other servers read it from the log.
+    pub(super) account: Option<String>,
 }
 
 impl Installer<'_> {
@@ -132,6 +134,9 @@ impl Installer<'_> {
         option("--timeout", self.timeout_seconds.to_string());
         if let (Role::Agent, Some(cluster)) = (role, &self.target.cluster) {
             option("--cluster", cluster.clone());
+        }
+        if let (Role::Server, true, Some(account)) = (role, host.is_first, &self.account) {
+            option("--account", account.clone());
         }
         if needs_token(host, role) {
             option("--join", servers[0].clone());
