@@ -5,11 +5,15 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use roadstead_core::state::document::{self, stack::StagingBucket};
 use roadstead_core::state::principal::Principal;
-use roadstead_core::state::registry::check_address;
+use roadstead_core::state::registry::{check_address, is_at_ecr, may_be_in_aws};
+use roadstead_core::state::task_definition::NewTaskDefinition;
 use roadstead_core::{ClusterState, Rejection};
 
 use super::Registry;
 use crate::error::ApiError;
+
+/// A task definition adds no address beyond this count, which leaves room for those of operators.
+const MAX_ADDRESSES_TO_LEARN: usize = 40;
 
 impl Registry {
     /// Returns the registry address to put in a caller's image names. `used` is the address that the caller connected
@@ -53,6 +57,24 @@ impl Registry {
         let state = self.node.newest();
         let address = format!("{}.dkr.ecr.{region}.amazonaws.com", state.identity.account);
         self.learn(&state, &address).await
+    }
+
+    /// Records the ECR addresses of the default account that a task definition uses. AWS has no such account, so they
+    /// can only mean this registry.
+    pub(crate) async fn learn_from(&self, definition: &NewTaskDefinition) -> Result<(), ApiError> {
+        for container in &definition.containers {
+            let (image, state) = (&container.image, self.node.newest());
+            if let Some((address, _)) = image.split_once('/')
+                && is_at_ecr(image)
+                && !may_be_in_aws(image)
+                && address.ends_with(".amazonaws.com")
+                && check_address(address).is_ok()
+                && state.registry.settings.addresses.len() < MAX_ADDRESSES_TO_LEARN
+            {
+                self.learn(&state, address).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Validates the client-controlled `Host`. Only operators may add an address. Otherwise anyone with push access

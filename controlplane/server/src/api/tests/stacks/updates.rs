@@ -397,3 +397,16 @@ async fn only_a_restrictive_endpoint_policy_and_a_mount_in_user_data_are_rejecte
 
     create(&server, &endpoint("*")).await;
 }
+
+#[tokio::test]
+async fn an_ecr_name_of_the_default_account_means_this_registry() {
+    let server = Server::start().await;
+    for (account, is_own) in [("000000000000", true), ("123456789012", false)] {
+        let image = format!("{account}.dkr.ecr.eu-west-1.amazonaws.com/web:1");
+        server
+            .ok("ecs:RegisterTaskDefinition", definition(&image))
+            .await;
+        let state = server.api.newest();
+        assert_eq!(state.registry.settings.own_image(&image).is_some(), is_own);
+    }
+}
