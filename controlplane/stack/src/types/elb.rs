@@ -20,6 +20,7 @@ const TAGS: Tags = style(
     |change| json!({"ResourceArns": [change.id]}),
 );
 const LISTENER_CERTIFICATE: &str = "AWS::ElasticLoadBalancingV2::ListenerCertificate";
+const LOGIN: &str = "AuthenticateOidcConfig";
 const MAX_NAME: usize = 32;
 const HEALTH_CHECK: &[&str] = &[
     "HealthCheckEnabled",
@@ -267,11 +268,39 @@ fn health_check(change: &Change<'_>) -> Value {
         .with_default("Matcher", matcher)
 }
 
-/// A blue/green deployment points the actions at its other target group, so an update sends them only if they change.
-fn changed_actions(change: &Change<'_>, property: &str) -> Option<Value> {
-    change
-        .changed(&[property])
-        .then(|| change[property].clone())
+/// Returns the actions to send, or null to keep the live ones, which a blue/green deployment points at its other target group.
+///
+/// `describe` is the call that returns the resource, and `kind` is `Listener` or `Rule`.
+fn changed_actions(
+    change: &mut Change<'_>,
+    property: &str,
+    describe: &'static str,
+    kind: &str,
+) -> Progress<Value> {
+    let mut described = Value::Null;
+    if change.changed(&[property]) {
+        described = change.call(describe, json!({format!("{kind}Arns"): [change.id]}))?;
+    }
+    let live = at(&described, &format!("{kind}s.0.{property}"));
+    let mut actions = change.overwrite(property, live);
+
+    // A description omits a login's secret. The previous template's secret must reach only its own endpoint.
+    let restored = actions
+        .as_array_mut()
+        .filter(|_| change.context.is_rollback);
+    for action in restored.into_iter().flatten() {
+        if let Some(login) = action.get_mut(LOGIN) {
+            let secret = items(&change[property])
+                .iter()
+                .map(|declared| at(declared, LOGIN))
+                .find(|declared| at(declared, "TokenEndpoint") == at(login, "TokenEndpoint"))
+                .map_or(&Value::Null, |declared| at(declared, "ClientSecret"));
+            let fields =
+                json!({"ClientSecret": secret, "UseExistingClientSecret": secret.is_null()});
+            *login = login.take().merged(&fields);
+        }
+    }
+    Ok(actions)
 }
 
 fn put_listener(change: &mut Change<'_>) -> Progress {
@@ -287,7 +316,12 @@ fn put_listener(change: &mut Change<'_>) -> Progress {
         || change.updated(&["Certificates", "SslPolicy", "MutualAuthentication"])
     {
         let mut request = request.except(&["LoadBalancerArn"]).merged(&listener);
-        request["DefaultActions"] = changed_actions(change, "DefaultActions").into();
+        request["DefaultActions"] = changed_actions(
+            change,
+            "DefaultActions",
+            elb!("DescribeListeners"),
+            "Listener",
+        )?;
         if change.changed(&["SslPolicy"]) && change.has("Certificates") {
             request = request.with_default("SslPolicy", "ELBSecurityPolicy-2016-08");
         }
@@ -312,10 +346,11 @@ fn put_rule(change: &mut Change<'_>) -> Progress {
     change.create(elb!("CreateRule"), request, "Rules.0.RuleArn")?;
 
     if change.updated(&["Conditions", "Actions", "Transforms"]) {
+        let actions = changed_actions(change, "Actions", elb!("DescribeRules"), "Rule")?;
         let request = json!({
             "RuleArn": change.id,
             "Conditions": change["Conditions"],
-            "Actions": changed_actions(change, "Actions"),
+            "Actions": actions,
             "Transforms": change["Transforms"],
             "ResetTransforms": change.changed(&["Transforms"]) && !change.has("Transforms"),
         });

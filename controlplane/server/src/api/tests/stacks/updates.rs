@@ -279,6 +279,41 @@ async fn a_rollback_restores_a_value_that_was_set_by_hand() {
 }
 
 #[tokio::test]
+async fn a_rollback_restores_the_live_actions_of_a_listener_and_a_rule() {
+    let server = Server::start().await;
+    let respond = |status: &str| json!([{"Type": "fixed-response", "FixedResponseConfig": {"StatusCode": status}}]);
+    let resources = |status| {
+        let listener = json!({"LoadBalancerArn": {"Ref": "Balancer"}, "Port": 8080, "Protocol": "HTTP", "DefaultActions": respond(status)});
+        let conditions = json!([{"Field": "path-pattern", "Values": ["/a"]}]);
+        let rule = json!({"ListenerArn": {"Ref": "Listener"}, "Priority": 1, "Conditions": conditions, "Actions": respond(status)});
+        json!({
+            "Vpc": resource("EC2::VPC", &json!({"CidrBlock": "10.1.0.0/16"})),
+            "Subnet": resource("EC2::Subnet", &json!({"VpcId": {"Ref": "Vpc"}, "CidrBlock": "10.1.1.0/24"})),
+            "Balancer": resource("ElasticLoadBalancingV2::LoadBalancer", &json!({"Subnets": [{"Ref": "Subnet"}]})),
+            "Listener": resource("ElasticLoadBalancingV2::Listener", &listener),
+            "Rule": resource("ElasticLoadBalancingV2::ListenerRule", &rule),
+        })
+    };
+    let kinds = [("Listener", "DefaultActions"), ("Rule", "Actions")];
+    create(&server, &resources("200")).await;
+
+    for (kind, field) in kinds {
+        let arn = server.physical_id("app", kind).await;
+        let request = json!({format!("{kind}Arn"): arn, field: respond("201")});
+        let action = format!("elasticloadbalancing:Modify{kind}");
+        server.ok(&action, request).await;
+    }
+    roll_back(&server, &resources("202")).await;
+
+    for (kind, field) in kinds {
+        let request = json!({format!("{kind}Arns"): [server.physical_id("app", kind).await]});
+        let action = format!("elasticloadbalancing:Describe{kind}s");
+        let path = format!("/{kind}s/0/{field}/0/FixedResponseConfig/StatusCode");
+        assert_eq!(server.field(&action, request, &path).await, "201");
+    }
+}
+
+#[tokio::test]
 async fn a_placeholder_that_became_a_secure_string_survives_an_update_and_a_rollback() {
     let server = Server::start().await;
     let mut resources = json!({"Value": parameter("/value", "placeholder")});
