@@ -46,14 +46,20 @@ pub fn is_visible(state: &ClusterState, stack: &Stack) -> bool {
     !state.identity.any_region || stack.region == state.identity.region
 }
 
-/// Returns the name of the document of a stack that is not deleted.
+/// Returns the name of the document of a stack that is not deleted. It includes the region only if the plain name was taken.
 ///
 /// # Errors
 /// Fails if a stack of this name is unreadable.
 pub fn stored_as(state: &ClusterState, stack: &Stack) -> Result<String, Rejection> {
-    Ok(match document::find::<Stack>(state, &stack.name)? {
-        Some(stored) if stored.uuid == stack.uuid => stored.name,
-        _ => format!("{}:{}", stack.name, stack.region),
+    let regional = format!("{}:{}", stack.name, stack.region);
+    let is_plain = match document::find::<Stack>(state, &stack.name)? {
+        Some(stored) => stored.uuid == stack.uuid,
+        None => !document::is_stored::<Stack>(state, &regional),
+    };
+    Ok(if is_plain {
+        stack.name.clone()
+    } else {
+        regional
     })
 }
 

@@ -1,8 +1,8 @@
 //! CloudFormation stacks. `roadstead-stack` has their rules.
 //!
-//! A stack is stored under `NAME:REGION`, or under `NAME` if 0.5.0 created it. A deleted one is stored under `NAME/UUID`. A stack's other
-//! documents are stored as `UUID:NAME`. Templates, parameters and properties can contain secrets, so they are stored as [`Sealed`],
-//! deflated JSON.
+//! A stack is stored under `NAME`, or under `NAME:REGION` if another region had that name first. A deleted one is stored under
+//! `NAME/UUID`. A stack's other documents are stored as `UUID:NAME`. Templates, parameters and properties can contain secrets, so they are
+//! stored as [`Sealed`], deflated JSON.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

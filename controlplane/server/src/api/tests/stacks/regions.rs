@@ -1,7 +1,7 @@
 //! Stacks in several regions, and the outputs that they read from each other.
 
+use roadstead_core::state::document::is_stored;
 use roadstead_core::state::document::stack::{Stack, Status};
-use roadstead_core::state::document::{removal, replacement};
 use roadstead_core::state::principal::Principal;
 use serde_json::{Value, json};
 
@@ -84,34 +84,29 @@ async fn each_region_has_its_own_stacks_and_exports() {
 }
 
 #[tokio::test]
-async fn a_stack_that_is_stored_without_its_region_can_be_updated_and_deleted() {
+async fn only_the_second_stack_of_a_name_is_stored_with_its_region() {
     let mut server = Server::start().await;
+    let template = |value: &str| json!({"Resources": {"Note": {"Type": "AWS::SSM::Parameter", "Properties": {"Type": "String", "Value": value}}}});
+    let mut stacks = Vec::new();
+    for region in ["eu-west-1", "us-east-1"] {
+        server.api = server.api.in_region(Some(region));
+        let status = Status::CreateComplete;
+        stacks.push(server.deploy("app", &template("1"), status).await);
+    }
+    let is_under = |server: &Server, key: &str| is_stored::<Stack>(&server.api.newest(), key);
+    assert!(is_under(&server, "app") && is_under(&server, "app:us-east-1"));
+
+    // The second stack keeps its document after the plain name has become free.
     server.api = server.api.in_region(Some("eu-west-1"));
-    let stack = server
-        .deploy("app", &copy(json!("1")), Status::CreateComplete)
-        .await;
-
-    // As 0.5.0 has stored it.
-    let state = server.api.newest();
+    server.destroy(&stacks[0]).await;
+    server.api = server.api.in_region(Some("us-east-1"));
     server
-        .api
-        .command(removal::<Stack>(&state, "app:eu-west-1"))
-        .await
-        .unwrap();
-    server
-        .api
-        .command(replacement(&state, "app", &stack).unwrap())
-        .await
-        .unwrap();
-
-    let updated = server
-        .deploy("app", &copy(json!("2")), Status::UpdateComplete)
+        .deploy("app", &template("2"), Status::UpdateComplete)
         .await;
-    assert_eq!(updated.id, stack.id);
-    assert_eq!(count(&server, "DescribeStacks", "Stacks").await, 1);
+    assert!(!is_under(&server, "app"));
 
-    server.destroy(&stack).await;
-    assert_eq!(count(&server, "DescribeStacks", "Stacks").await, 0);
+    server.destroy(&stacks[1]).await;
+    assert!(!is_under(&server, "app:us-east-1"));
 }
 
 #[tokio::test]
