@@ -9,7 +9,7 @@ mod request;
 use std::collections::BTreeMap;
 use std::ops::Index;
 
-use roadstead_wire::ErrorKind;
+use roadstead_wire::{ErrorKind, Fault};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -26,30 +26,18 @@ pub struct Call {
     pub input: Value,
 }
 
-/// An error of the API.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Failure {
-    pub kind: ErrorKind,
-    pub code: String,
-    pub message: String,
-}
-
-pub type Response = Result<Value, Failure>;
+pub type Response = Result<Value, Fault>;
 
 #[derive(Debug)]
 pub(crate) enum Stop {
     Call(Call),
-    Failed(Failure),
+    Failed(Fault),
 }
 
 pub(crate) type Progress<T = ()> = Result<T, Stop>;
 
 pub(crate) fn failure(message: impl Into<String>) -> Stop {
-    Stop::Failed(Failure {
-        kind: ErrorKind::Invalid,
-        code: "InvalidRequest".to_owned(),
-        message: message.into(),
-    })
+    Stop::Failed(Fault::new("InvalidRequest", message))
 }
 
 /// Turns an error of this kind into a null response.

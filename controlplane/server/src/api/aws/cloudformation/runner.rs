@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 use roadstead_core::state::document::stack::{Stack, Status};
 use roadstead_core::state::document::{self, DueTimes};
 use roadstead_core::{Rejection, Timestamp};
-use roadstead_stack::change::{Call, Failure};
+use roadstead_stack::change::Call;
 use roadstead_stack::limits::MAX_NESTED_RESOURCES;
 use roadstead_stack::lookup;
 use roadstead_stack::readiness::World;
@@ -256,7 +256,7 @@ async fn take(api: &Api, run: &Run, step: &Step) -> Result<Taken, ApiError> {
                 let client = LocalClient::new(staged.clone());
                 let response = match client.call_json(action, &input).await {
                     Err(error) if error.kind() == ErrorKind::Transient => return Err(error),
-                    response => response.map_err(failure),
+                    response => response.map_err(Fault::from),
                 };
                 let code = response.as_ref().err().map(|failure| failure.code.clone());
                 let entries = client.audited.into_inner().into_iter();
@@ -301,15 +301,6 @@ async fn take(api: &Api, run: &Run, step: &Step) -> Result<Taken, ApiError> {
         entry.end(error.as_deref().unwrap_or(audit::DONE));
     }
     Ok(Taken::Stored(outcome))
-}
-
-fn failure(error: ApiError) -> Failure {
-    let fault = Fault::from(error);
-    Failure {
-        kind: fault.kind,
-        code: fault.code,
-        message: fault.message,
-    }
 }
 
 async fn store(staged: &Api, outcome: &mut Outcome) -> Result<(), ApiError> {
