@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 
 use crate::definition::{Definition, Place, output_name};
 use crate::limits::{MAX_EVALUATION_DEPTH, MAX_EXPANDED_BYTES};
-use crate::resource::{Instance, Ownership, Resource, load_balancers_of};
+use crate::resource::{Instance, Ownership, Resource, current_instances, load_balancers_of};
 use crate::template::Template;
 use crate::value::{Invalid, UNKNOWN, fields, has_unknown, invalid, items, text, weight};
 
@@ -406,10 +406,7 @@ impl<'a> Evaluator<'a> {
 
 /// A VPC gets its IPv6 ranges from other resources, after its own creation.
 fn ipv6_ranges(resources: &BTreeMap<String, Resource>, vpc: &Instance) -> Value {
-    let instances = resources
-        .values()
-        .filter_map(|resource| resource.current.as_ref());
-    let blocks = instances.filter(|block| {
+    let blocks = current_instances(resources).filter(|block| {
         block.type_name == "AWS::EC2::VPCCidrBlock" && block.properties["VpcId"] == *vpc.id
     });
     blocks

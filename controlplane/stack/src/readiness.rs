@@ -226,11 +226,7 @@ fn of_nested_stack(stack: Stack, is_rollback: bool) -> Readiness {
         return Readiness::Ready(outputs.collect());
     }
 
-    let is_under_way = match stack.status {
-        Status::CreateInProgress | Status::UpdateInProgress => true,
-        status => is_rollback && status.is_active(),
-    };
-    if is_under_way {
+    if stack.status.is_deploying() || (is_rollback && stack.status.is_active()) {
         Readiness::Pending(stack.waiting.map(|(_, cause)| cause))
     } else {
         Readiness::Failed(

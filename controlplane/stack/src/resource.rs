@@ -128,11 +128,15 @@ impl Resource {
     }
 }
 
+pub(crate) fn current_instances(
+    resources: &BTreeMap<String, Resource>,
+) -> impl Iterator<Item = &Instance> {
+    resources.values().flat_map(|resource| &resource.current)
+}
+
 /// Returns a target group's `LoadBalancerArns`. A group is created before its listeners, so the value cannot be stored with it.
 pub(crate) fn load_balancers_of(resources: &BTreeMap<String, Resource>, group: &Instance) -> Value {
-    let users = resources
-        .values()
-        .filter_map(|resource| resource.current.as_ref())
+    let users = current_instances(resources)
         .filter(|instance| strings(instance.sent()).any(|text| text == group.id));
 
     // The ARN of a listener or a rule continues the path `TYPE/NAME/ID` of its load balancer.

@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 use crate::evaluate::Evaluator;
 use crate::graph::{Graph, Node};
 use crate::readiness::{self, Readiness, World, find_stack};
-use crate::resource::{Ownership, Resource, Wait, Waiting};
+use crate::resource::{Ownership, Resource, Wait, Waiting, current_instances};
 use crate::secrets::MASK;
 use crate::types;
 use crate::value::{Invalid, invalid, is_same};
@@ -76,13 +76,11 @@ impl Run {
     /// Returns the steps that can be taken now, in any order. Ask again after one of them has changed the stack's status.
     #[must_use]
     pub fn due(&self, world: World<'_>) -> Vec<Step> {
-        let parent = self
-            .stack
-            .ancestors
-            .last()
-            .and_then(|id| find_stack(world.state, id));
-        let is_parent_rolling_back =
-            parent.is_some_and(|parent| parent.status == Status::UpdateRollbackInProgress);
+        let parent = self.stack.ancestors.last();
+        let is_parent_rolling_back = parent
+            .and_then(|id| find_stack(world.state, id))
+            .is_some_and(|parent| parent.status == Status::UpdateRollbackInProgress);
+        let deadline = self.stack.operation.deadline;
 
         match self.stack.status {
             Status::UpdateInProgress | Status::UpdateCompleteCleanupInProgress
@@ -90,26 +88,12 @@ impl Run {
             {
                 vec![Step::Abort("The parent stack is rolling back.".to_owned())]
             }
-            Status::CreateInProgress
-                if self
-                    .stack
-                    .operation
-                    .deadline
-                    .is_some_and(|deadline| world.now > deadline) =>
-            {
-                vec![Step::Abort(
-                    "The stack was not created within TimeoutInMinutes.".to_owned(),
-                )]
+            Status::CreateInProgress if deadline.is_some_and(|deadline| world.now > deadline) => {
+                let cause = "The stack was not created within TimeoutInMinutes.";
+                vec![Step::Abort(cause.to_owned())]
             }
-            Status::CreateInProgress
-            | Status::UpdateInProgress
-            | Status::UpdateRollbackInProgress => self.apply(world),
-            Status::UpdateCompleteCleanupInProgress
-            | Status::UpdateRollbackCompleteCleanupInProgress
-                if self.delays_cleanup(world) =>
-            {
-                Vec::new()
-            }
+            status if status.is_applying() => self.apply(world),
+            status if status.is_cleanup() && self.delays_cleanup(world) => Vec::new(),
             status if status.is_active() => self.deletions(world),
             _ => Vec::new(),
         }
@@ -133,32 +117,18 @@ impl Run {
     /// An outer stack may still roll back, and a nested one may still use the replaced resources.
     fn delays_cleanup(&self, world: World<'_>) -> bool {
         let status = |id: &str| find_stack(world.state, id).map(|stack| stack.status);
-        let is_applying = |id: &String| {
+        let is_updating = |id: &String| {
             matches!(
                 status(id),
                 Some(Status::UpdateInProgress | Status::UpdateRollbackInProgress)
             )
         };
-
-        let instances = self
-            .resources
-            .values()
-            .filter_map(|resource| resource.current.as_ref());
-        let mut nested = instances.filter(|instance| {
+        let mut nested = current_instances(&self.resources).filter(|instance| {
             instance.type_name == types::NESTED_STACK && instance.deletion.is_none()
         });
-        let is_cleaning = |id: &str| {
-            matches!(
-                status(id),
-                Some(
-                    Status::UpdateCompleteCleanupInProgress
-                        | Status::UpdateRollbackCompleteCleanupInProgress
-                )
-            )
-        };
 
-        self.stack.ancestors.iter().any(is_applying)
-            || nested.any(|instance| is_cleaning(&instance.id))
+        self.stack.ancestors.iter().any(is_updating)
+            || nested.any(|instance| status(&instance.id).is_some_and(Status::is_cleanup))
     }
 
     fn apply(&self, world: World<'_>) -> Vec<Step> {
@@ -272,10 +242,10 @@ impl Run {
     }
 
     fn check(&self, logical_id: String, waiting: &Waiting, world: World<'_>) -> Next {
-        let readiness = match &waiting.wait {
-            Wait::NestedStack(_) => readiness::check(world, waiting, self.is_rollback()),
-            _ if self.dry_run.is_some() => Readiness::Ready(BTreeMap::new()),
-            _ => readiness::check(world, waiting, self.is_rollback()),
+        let readiness = if self.dry_run.is_none() || matches!(waiting.wait, Wait::NestedStack(_)) {
+            readiness::check(world, waiting, self.is_rollback())
+        } else {
+            Readiness::Ready(BTreeMap::new())
         };
 
         match (readiness, &waiting.wait) {
@@ -325,17 +295,12 @@ impl Run {
     }
 
     fn secrets(&self) -> Vec<String> {
-        let mut secrets = self
+        let parameters = self
             .graph
-            .as_ref()
-            .map(|graph| graph.definition.secrets())
-            .unwrap_or_default();
-        let instances = self
-            .resources
-            .values()
-            .filter_map(|resource| resource.current.as_ref());
-        secrets.extend(instances.flat_map(|instance| instance.secrets.iter().cloned()));
-        secrets
+            .iter()
+            .flat_map(|graph| graph.definition.secrets());
+        let resolved = current_instances(&self.resources).flat_map(|instance| &instance.secrets);
+        parameters.chain(resolved.cloned()).collect()
     }
 
     fn on_failure(&self) -> OnFailure {

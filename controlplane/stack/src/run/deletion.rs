@@ -37,18 +37,10 @@ impl Target {
 }
 
 impl Run {
-    fn is_cleanup(&self) -> bool {
-        matches!(
-            self.stack.status,
-            Status::UpdateCompleteCleanupInProgress
-                | Status::UpdateRollbackCompleteCleanupInProgress
-        )
-    }
-
     /// Returns the instances to delete, the newest of each logical ID first.
     fn unwanted(&self) -> impl Iterator<Item = (Target, &Instance)> {
         self.resources.iter().flat_map(|(name, resource)| {
-            let is_declared = self.is_cleanup() && self.graph().node(name).is_some();
+            let is_declared = self.stack.status.is_cleanup() && self.graph().node(name).is_some();
             let current = resource
                 .current
                 .iter()
@@ -99,7 +91,7 @@ impl Run {
         // A stack that cannot be deleted keeps what its remaining resources need.
         let holders = pending
             .iter()
-            .chain(failed.iter().filter(|_| !self.is_cleanup()));
+            .chain(failed.iter().filter(|_| !self.stack.status.is_cleanup()));
         let needed = BTreeSet::from_iter(holders.flat_map(|(_, instance)| &instance.depends_on));
         let mut ready = Vec::from_iter(
             pending
@@ -113,7 +105,7 @@ impl Run {
         }
         if ready.is_empty() {
             return vec![match self.undeletable() {
-                _ if self.is_cleanup() => Step::Finish(self.stack.outputs.clone()),
+                _ if self.stack.status.is_cleanup() => Step::Finish(self.stack.outputs.clone()),
                 Some(cause) => Step::Abort(cause),
                 None => Step::Finish(Vec::new()),
             }];

@@ -60,10 +60,7 @@ impl Run {
 
     /// Returns the start and the cause of the oldest reported wait of this phase.
     fn longest_wait(&self, outcome: &Outcome) -> Option<(Timestamp, String)> {
-        let is_applying = matches!(
-            self.stack.status,
-            Status::CreateInProgress | Status::UpdateInProgress | Status::UpdateRollbackInProgress
-        );
+        let is_applying = self.stack.status.is_applying();
         let changed = outcome
             .resource
             .as_ref()

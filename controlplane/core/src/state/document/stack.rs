@@ -55,16 +55,36 @@ impl Status {
     /// Returns whether the leader is working on a stack with this status.
     #[must_use]
     pub fn is_active(self) -> bool {
+        self.is_applying()
+            || self.is_cleanup()
+            || matches!(self, Self::RollbackInProgress | Self::DeleteInProgress)
+    }
+
+    /// Returns whether the stack is changing to a new definition.
+    #[must_use]
+    pub fn is_deploying(self) -> bool {
+        matches!(self, Self::CreateInProgress | Self::UpdateInProgress)
+    }
+
+    /// Returns whether the stack is changing to a new definition, or back to the previous one.
+    #[must_use]
+    pub fn is_applying(self) -> bool {
+        self.is_deploying() || self == Self::UpdateRollbackInProgress
+    }
+
+    /// Returns whether the stack is deleting the resources that an update or its rollback has left.
+    #[must_use]
+    pub fn is_cleanup(self) -> bool {
         matches!(
             self,
-            Self::CreateInProgress
-                | Self::RollbackInProgress
-                | Self::UpdateInProgress
-                | Self::UpdateCompleteCleanupInProgress
-                | Self::UpdateRollbackInProgress
-                | Self::UpdateRollbackCompleteCleanupInProgress
-                | Self::DeleteInProgress
+            Self::UpdateCompleteCleanupInProgress | Self::UpdateRollbackCompleteCleanupInProgress
         )
+    }
+
+    /// Returns whether a deletion is under way or complete.
+    #[must_use]
+    pub fn is_deletion(self) -> bool {
+        matches!(self, Self::DeleteInProgress | Self::DeleteComplete)
     }
 
     #[must_use]

@@ -179,24 +179,16 @@ pub(super) struct DeleteStackRequest {
 pub(super) async fn delete(api: &Api, request: DeleteStackRequest) -> Result<Nothing, ApiError> {
     request.deployment_config.check()?;
     let state = api.read().await?;
-    let mut stack = match lookup::stack(&state, &request.stack_name)? {
-        Some(stack)
-            if !matches!(
-                stack.status,
-                Status::DeleteInProgress | Status::DeleteComplete
-            ) =>
-        {
-            stack
-        }
-        _ => return Ok(Nothing {}),
+    let stack = lookup::stack(&state, &request.stack_name)?;
+    let Some(mut stack) = stack.filter(|stack| !stack.status.is_deletion()) else {
+        return Ok(Nothing {});
     };
 
-    if stack.status.is_active()
-        && !matches!(
-            stack.status,
-            Status::CreateInProgress | Status::RollbackInProgress
-        )
-    {
+    let is_first_operation = matches!(
+        stack.status,
+        Status::CreateInProgress | Status::RollbackInProgress
+    );
+    if stack.status.is_active() && !is_first_operation {
         return Err(wrong_status(&stack, "deleted"));
     }
     // Only the outer stack's own operations may delete a part of a protected stack.
@@ -332,10 +324,7 @@ pub(super) struct ProtectionRequest {
 
 pub(super) async fn protect(api: &Api, request: ProtectionRequest) -> Result<Value, ApiError> {
     let mut stack = storage::existing(&*api.read().await?, &request.stack_name)?;
-    if matches!(
-        stack.status,
-        Status::DeleteInProgress | Status::DeleteComplete
-    ) {
+    if stack.status.is_deletion() {
         return Err(wrong_status(&stack, "protected"));
     }
 

@@ -131,10 +131,7 @@ fn simulate<'a>(
         run.dry_run = Some(std::collections::BTreeMap::new());
 
         let api = copy.for_stack(&run.stack);
-        while matches!(
-            run.stack.status,
-            Status::CreateInProgress | Status::UpdateInProgress
-        ) {
+        while run.stack.status.is_deploying() {
             if !pass(&api, &mut run, changes).await? {
                 return Err(validation(
                     "The stack waits for another operation. Try again when that has finished.",

@@ -185,13 +185,8 @@ pub(super) async fn save_resource(
 
     // The clean-up of a replaced resource does not change the status of its successor.
     let is_about_current = |event: &&StackEvent| {
-        let is_deletion = matches!(
-            event.status,
-            Status::DeleteInProgress
-                | Status::DeleteComplete
-                | Status::DeleteFailed
-                | Status::DeleteSkipped
-        );
+        let is_deletion = event.status.is_deletion()
+            || matches!(event.status, Status::DeleteFailed | Status::DeleteSkipped);
         let is_deleting = resource
             .current
             .as_ref()
@@ -204,10 +199,7 @@ pub(super) async fn save_resource(
 
     // Only a new resource is checked, so that a rollback or a deletion can always finish.
     if let Some(newest) = newest
-        && matches!(
-            stack.status,
-            Status::CreateInProgress | Status::UpdateInProgress
-        )
+        && stack.status.is_deploying()
         && resource.current.as_ref().is_some_and(can_take_over)
         && earlier.as_ref().map(|event| &event.physical_id) != Some(&newest.physical_id)
     {
