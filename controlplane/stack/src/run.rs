@@ -14,7 +14,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use roadstead_core::state::document::stack::{self, OnFailure, Output, Stack, Status};
+use roadstead_core::state::document::stack::{self, Output, Stack, Status};
 use serde_json::{Value, json};
 
 use crate::evaluate::Evaluator;
@@ -301,14 +301,6 @@ impl Run {
             .flat_map(|graph| graph.definition.secrets());
         let resolved = current_instances(&self.resources).flat_map(|instance| &instance.secrets);
         parameters.chain(resolved.cloned()).collect()
-    }
-
-    fn on_failure(&self) -> OnFailure {
-        if self.dry_run.is_some() {
-            OnFailure::DoNothing
-        } else {
-            self.stack.operation.on_failure
-        }
     }
 }
 

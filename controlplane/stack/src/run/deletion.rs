@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use roadstead_core::Timestamp;
-use roadstead_core::state::document::stack::{StackEvent, Status};
+use roadstead_core::state::document::stack::Status;
 use roadstead_wire::ErrorKind;
 
 use super::outcome::{Attempt, Inputs, Outcome};
@@ -41,27 +41,22 @@ impl Run {
     fn unwanted(&self) -> impl Iterator<Item = (Target, &Instance)> {
         self.resources.iter().flat_map(|(name, resource)| {
             let is_declared = self.stack.status.is_cleanup() && self.graph().node(name).is_some();
-            let current = resource
-                .current
-                .iter()
-                .filter(move |_| !is_declared)
-                .map(|instance| (None, instance));
-            let replaced = resource
-                .replaced
-                .iter()
-                .enumerate()
-                .rev()
-                .map(|(index, instance)| (Some(index), instance));
-            current.chain(replaced).map(|(replaced, instance)| {
-                (
-                    Target {
-                        logical_id: name.clone(),
-                        replaced,
-                    },
-                    instance,
-                )
-            })
+            let current = resource.current.iter().filter(move |_| !is_declared);
+            let replaced = resource.replaced.iter().enumerate().rev();
+            let target = move |replaced| Target {
+                logical_id: name.clone(),
+                replaced,
+            };
+            current
+                .map(move |instance| (target(None), instance))
+                .chain(replaced.map(move |(index, instance)| (target(Some(index)), instance)))
         })
+    }
+
+    /// Returns the deletion that this operation has begun.
+    fn deletion_of<'a>(&self, instance: &'a Instance) -> Option<&'a Waiting> {
+        let deletion = instance.deletion.as_ref();
+        deletion.filter(|waiting| waiting.operation == self.stack.operation.id)
     }
 
     fn failure_of<'a>(&self, instance: &'a Instance) -> Option<&'a str> {
@@ -72,11 +67,8 @@ impl Run {
     /// Describes the deletions that this operation has given up.
     pub(super) fn undeletable(&self) -> Option<String> {
         let failures = self.unwanted().filter_map(|(target, instance)| {
-            Some(format!(
-                "{}: {}",
-                target.logical_id,
-                self.failure_of(instance)?
-            ))
+            let cause = self.failure_of(instance)?;
+            Some(format!("{}: {cause}", target.logical_id))
         });
         let failures = Vec::from_iter(failures).join(" ");
         (!failures.is_empty())
@@ -120,31 +112,21 @@ impl Run {
     }
 
     fn next_deletion(&self, target: Target, instance: &Instance, world: World<'_>) -> Option<Step> {
-        let waiting = instance
-            .deletion
-            .as_ref()
-            .filter(|waiting| waiting.operation == self.stack.operation.id);
+        let waiting = self.deletion_of(instance);
         let Some(waiting) = waiting.filter(|waiting| waiting.wait != Wait::Unused) else {
             return Some(Step::Delete(target));
         };
 
-        match readiness::check(world, waiting, false) {
-            Readiness::Ready(_) => Some(Step::EndDeletion {
-                target,
-                failure: None,
-            }),
-            Readiness::Failed(cause) => Some(Step::EndDeletion {
-                target,
-                failure: Some(cause),
-            }),
+        let failure = match readiness::check(world, waiting, false) {
+            Readiness::Ready(_) => None,
+            Readiness::Failed(cause) => Some(cause),
             Readiness::Pending(cause) => {
+                let logical_id = target.logical_id;
                 let cause = self.to_report(waiting, cause, world)?;
-                Some(Step::Report {
-                    logical_id: target.logical_id,
-                    cause,
-                })
+                return Some(Step::Report { logical_id, cause });
             }
-        }
+        };
+        Some(Step::EndDeletion { target, failure })
     }
 
     fn is_retained(&self, target: &Target, instance: &Instance) -> bool {
@@ -176,7 +158,7 @@ impl Run {
     pub(super) fn delete(&self, target: &Target, inputs: Inputs<'_>) -> Attempt {
         let (mut outcome, name, now) = (self.outcome(), &target.logical_id, inputs.now);
         let instance = target.find(self.edit(&mut outcome, name)).clone();
-        let event = |status| self.event(name, &instance.type_name, &instance.id, status, now);
+        let event = |status, reason: Option<&str>| self.event(name, &instance, status, reason, now);
 
         // The rollback of a rename leaves the resource to its first owner, with that owner's properties.
         let owner = self.other_owner(name, &instance);
@@ -188,7 +170,7 @@ impl Run {
         });
         if restored.is_none() && (owner.is_some() || self.is_retained(target, &instance)) {
             self.remove(&mut outcome, target);
-            outcome.events.push(event(Status::DeleteSkipped));
+            outcome.events.push(event(Status::DeleteSkipped, None));
             return Attempt::Done(Box::new(outcome));
         }
 
@@ -203,51 +185,37 @@ impl Run {
             _ => Ok(()),
         };
 
-        let earlier = instance
-            .deletion
-            .as_ref()
-            .filter(|waiting| waiting.operation == self.stack.operation.id);
-        let waiting = |wait| {
-            Some(Waiting {
-                wait,
-                since: now,
-                operation: self.stack.operation.id.clone(),
-                reported: None,
-            })
-        };
+        let earlier = self.deletion_of(&instance);
         if earlier.is_none() {
-            outcome.events.push(event(Status::DeleteInProgress));
+            outcome.events.push(event(Status::DeleteInProgress, None));
         }
 
-        match (result, change.wait) {
-            (Err(Stop::Call(call)), _) => return Attempt::Call(call),
-            (Ok(()), Some(wait)) => {
-                target.find(self.edit(&mut outcome, name)).deletion = waiting(wait);
-            }
-            (Ok(()), None) => self.end_deletion(&mut outcome, target, None, now),
-            (Err(Stop::Failed(failure)), _) => {
-                match (
-                    failure.kind,
-                    earlier.map(|earlier| now.since(earlier.since)),
-                ) {
-                    (ErrorKind::NotFound, _) => {
-                        self.end_deletion(&mut outcome, target, None, now);
-                    }
-                    (ErrorKind::InUse, Some(elapsed)) if elapsed < IN_USE_TIMEOUT => {
-                        return Attempt::Postpone;
-                    }
-                    (ErrorKind::InUse, None) => {
-                        target.find(self.edit(&mut outcome, name)).deletion = waiting(Wait::Unused);
-                        let reason = Some(self.mask(&format!("Trying again: {}", failure.message)));
-                        outcome.events.push(StackEvent {
-                            reason,
-                            ..event(Status::DeleteInProgress)
-                        });
-                    }
-                    _ => self.end_deletion(&mut outcome, target, Some(&failure.message), now),
+        let is_failed = result.is_err();
+        let mut wait = None;
+        match result {
+            Err(Stop::Call(call)) => return Attempt::Call(call),
+            Ok(()) if change.wait.is_some() => wait = change.wait,
+            Ok(()) => self.end_deletion(&mut outcome, target, None, now),
+            Err(Stop::Failed(failure)) => match (failure.kind, earlier) {
+                (ErrorKind::NotFound, _) => self.end_deletion(&mut outcome, target, None, now),
+                (ErrorKind::InUse, Some(earlier)) if now.since(earlier.since) < IN_USE_TIMEOUT => {
+                    return Attempt::Postpone;
                 }
-                return Attempt::Discard(Box::new(outcome));
-            }
+                (ErrorKind::InUse, None) => {
+                    wait = Some(Wait::Unused);
+                    let reason = format!("Trying again: {}", failure.message);
+                    let event = event(Status::DeleteInProgress, Some(&reason));
+                    outcome.events.push(event);
+                }
+                _ => self.end_deletion(&mut outcome, target, Some(&failure.message), now),
+            },
+        }
+        if let Some(wait) = wait {
+            target.find(self.edit(&mut outcome, name)).deletion = Some(self.waiting(wait, now));
+        }
+
+        if is_failed {
+            return Attempt::Discard(Box::new(outcome));
         }
         Attempt::Done(Box::new(outcome))
     }
@@ -260,24 +228,15 @@ impl Run {
         now: Timestamp,
     ) {
         let instance = target.find(self.edit(outcome, &target.logical_id));
-        let cause = failure.map(|cause| self.mask(&crate::secrets::mask(cause, &instance.secrets)));
+        let cause = failure.map(|cause| crate::secrets::mask(cause, &instance.secrets));
         let status = if failure.is_some() {
             Status::DeleteFailed
         } else {
             Status::DeleteComplete
         };
-        let event = StackEvent {
-            reason: cause.clone(),
-            ..self.event(
-                &target.logical_id,
-                &instance.type_name,
-                &instance.id,
-                status,
-                now,
-            )
-        };
+        let event = self.event(&target.logical_id, instance, status, cause.as_deref(), now);
 
-        match cause {
+        match event.reason.clone() {
             Some(cause) => {
                 (instance.deletion, instance.undeletable) =
                     (None, Some((self.stack.operation.id.clone(), cause)));

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::{Run, Step, status};
 use crate::change::{Call, Context, Response};
 use crate::definition::Place;
-use crate::resource::Resource;
+use crate::resource::{Instance, Resource, Wait, Waiting};
 
 #[derive(Debug)]
 pub enum Attempt {
@@ -111,32 +111,13 @@ impl Run {
                 {
                     current.attributes.clone_from(attributes);
                 }
-                self.note(
-                    &mut outcome,
-                    logical_id,
-                    self.statuses(logical_id)[1],
-                    None,
-                    now,
-                );
+                let [_, complete, _] = self.statuses(logical_id);
+                self.note(&mut outcome, logical_id, complete, None, now);
             }
             Step::Report { logical_id, cause } => self.report(&mut outcome, logical_id, cause, now),
             Step::Fail { logical_id, cause } => self.fail(&mut outcome, logical_id, cause, now),
             Step::Finish(outputs) => self.finish(&mut outcome, outputs, now),
-            Step::Abort(cause) => {
-                // A nested stack must follow its parent.
-                let is_parent_cause = self.stack.status == Status::UpdateCompleteCleanupInProgress;
-                let on_failure = if is_parent_cause {
-                    OnFailure::Rollback
-                } else {
-                    self.on_failure()
-                };
-                outcome.events.push(status::abort(
-                    &mut outcome.stack,
-                    on_failure,
-                    format!("{cause:.10000}"),
-                    now,
-                ));
-            }
+            Step::Abort(cause) => self.abort(&mut outcome, format!("{cause:.10000}"), now),
             Step::Descend(_) => unreachable!("the server runs nested stacks"),
         }
         Attempt::Done(Box::new(outcome))
@@ -220,79 +201,65 @@ impl Run {
         reason: Option<&str>,
         now: Timestamp,
     ) {
-        let id = self
-            .edit(outcome, logical_id)
-            .current
-            .as_ref()
-            .map(|current| current.id.clone());
-        let type_name = &self
-            .graph()
-            .node(logical_id)
-            .expect("the step is from this graph")
-            .type_name;
-        outcome.events.push(StackEvent {
+        let node = self.graph().node(logical_id);
+        let current = self.edit(outcome, logical_id).current.as_ref();
+        let event = StackEvent {
+            logical_id: logical_id.to_owned(),
+            physical_id: current.map_or_else(String::new, |current| self.mask_id(&current.id)),
+            resource_type: node.expect("the step is from this graph").type_name.clone(),
+            status,
             reason: reason.map(|reason| self.mask(reason)),
-            ..self.event(logical_id, type_name, &id.unwrap_or_default(), status, now)
-        });
+            ..status::event(&self.stack, now)
+        };
+        outcome.events.push(event);
     }
 
+    /// Returns an event about the deletion of an instance, which the graph may no longer have.
     pub(super) fn event(
         &self,
         logical_id: &str,
-        type_name: &str,
-        id: &str,
+        instance: &Instance,
         status: Status,
+        reason: Option<&str>,
         now: Timestamp,
     ) -> StackEvent {
         StackEvent {
-            at: now,
             logical_id: logical_id.to_owned(),
-            physical_id: self.mask_id(id),
-            resource_type: type_name.to_owned(),
+            physical_id: self.mask_id(&instance.id),
+            resource_type: instance.type_name.clone(),
             status,
-            reason: None,
-            operation_id: self.stack.operation.id.clone(),
-            client_token: self.stack.operation.client_token.clone(),
+            reason: reason.map(|reason| self.mask(reason)),
+            ..status::event(&self.stack, now)
+        }
+    }
+
+    /// Begins a wait of this operation.
+    pub(super) fn waiting(&self, wait: Wait, now: Timestamp) -> Waiting {
+        Waiting {
+            wait,
+            since: now,
+            operation: self.stack.operation.id.clone(),
+            reported: None,
         }
     }
 
     fn report(&self, outcome: &mut Outcome, logical_id: &str, cause: &str, now: Timestamp) {
+        let reported = Some((now, cause.to_owned()));
         let resource = self.edit(outcome, logical_id);
-        let deleted = resource
-            .current
-            .iter_mut()
-            .chain(&mut resource.replaced)
-            .find(|instance| instance.deletion.is_some());
-
-        let (waiting, event) = match deleted {
-            Some(instance) => {
-                let event = self.event(
-                    logical_id,
-                    &instance.type_name,
-                    &instance.id,
-                    Status::DeleteInProgress,
-                    now,
-                );
-                (instance.deletion.as_mut(), Some(event))
+        for instance in resource.current.iter_mut().chain(&mut resource.replaced) {
+            if let Some(waiting) = &mut instance.deletion {
+                waiting.reported = reported;
+                let status = Status::DeleteInProgress;
+                let event = self.event(logical_id, instance, status, Some(cause), now);
+                outcome.events.push(event);
+                return;
             }
-            None => (resource.waiting.as_mut(), None),
-        };
-        let waiting = waiting.expect("only a wait is reported");
-        waiting.reported = Some((now, cause.to_owned()));
-
-        match event {
-            Some(event) => outcome.events.push(StackEvent {
-                reason: Some(cause.to_owned()),
-                ..event
-            }),
-            None => self.note(
-                outcome,
-                logical_id,
-                self.statuses(logical_id)[0],
-                Some(cause),
-                now,
-            ),
         }
+
+        let waiting = resource.waiting.as_mut().expect("only a wait is reported");
+        waiting.reported = reported;
+        let [begun, ..] = self.statuses(logical_id);
+        self.note(outcome, logical_id, begun, Some(cause), now);
     }
 
     pub(super) fn fail(
@@ -302,26 +269,25 @@ impl Run {
         cause: &str,
         now: Timestamp,
     ) {
-        self.note(
-            outcome,
-            logical_id,
-            self.statuses(logical_id)[2],
-            Some(cause),
-            now,
-        );
+        let [.., failed] = self.statuses(logical_id);
+        self.note(outcome, logical_id, failed, Some(cause), now);
 
         let cause = self.mask(cause);
         if self.dry_run.is_some() {
             outcome.failure = Some((logical_id.to_owned(), cause));
         } else {
             let reason = format!("{logical_id} failed: {cause}");
-            outcome.events.push(status::abort(
-                &mut outcome.stack,
-                self.on_failure(),
-                reason,
-                now,
-            ));
+            self.abort(outcome, reason, now);
         }
+    }
+
+    fn abort(&self, outcome: &mut Outcome, cause: String, now: Timestamp) {
+        let on_failure = match self.dry_run {
+            Some(_) => OnFailure::DoNothing,
+            None => self.stack.operation.on_failure,
+        };
+        let event = status::abort(&mut outcome.stack, on_failure, cause, now);
+        outcome.events.push(event);
     }
 
     fn finish(&self, outcome: &mut Outcome, outputs: &[Output], now: Timestamp) {

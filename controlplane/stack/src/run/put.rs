@@ -10,7 +10,7 @@ use super::Run;
 use super::outcome::{Attempt, Inputs};
 use crate::change::{Change, Progress, Stop, reads_parameters};
 use crate::graph::Node;
-use crate::resource::{Instance, Ownership, Resource, Undo, Waiting};
+use crate::resource::{Instance, Ownership, Resource, Undo};
 use crate::secrets::{self, MASK};
 use crate::types::{self, NESTED_STACK, changed_properties, is_same_resource};
 use crate::value::{fields, has_unknown, text};
@@ -174,12 +174,7 @@ impl Run {
         for replaced in &mut resource.replaced {
             replaced.retention.on_replacement |= node.retention.on_replacement;
         }
-        resource.waiting = change.wait.take().map(|wait| Waiting {
-            wait,
-            since: now,
-            operation: operation.clone(),
-            reported: None,
-        });
+        resource.waiting = change.wait.take().map(|wait| self.waiting(wait, now));
         resource.undo = undo.map(|undo| Undo {
             overwritten: change.overwritten.clone(),
             is_applied: self.is_rollback(),

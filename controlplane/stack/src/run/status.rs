@@ -14,13 +14,17 @@ pub fn set(
 ) -> StackEvent {
     (stack.status, stack.changed_at, stack.waiting) = (status, now, None);
     stack.reason = reason;
+    event(stack, now)
+}
 
+/// Returns an event about the stack itself.
+pub(super) fn event(stack: &Stack, now: Timestamp) -> StackEvent {
     StackEvent {
         at: now,
         logical_id: stack.name.clone(),
         physical_id: stack.id.clone(),
         resource_type: NESTED_STACK.to_owned(),
-        status,
+        status: stack.status,
         reason: stack.reason.clone(),
         operation_id: stack.operation.id.clone(),
         client_token: stack.operation.client_token.clone(),
