@@ -191,6 +191,15 @@ impl<'a> Change<'a> {
         (without(old, new), without(new, old))
     }
 
+    /// Returns the values of the field `key` that no item of a list has any longer.
+    pub(crate) fn removed_keys(&self, property: &str, key: &str) -> Vec<Value> {
+        let [old, new] = [&self.old, &self.new].map(|properties| {
+            let list = items(&properties[property]).iter();
+            Vec::from_iter(list.map(|item| at(item, key).clone()))
+        });
+        without(&old, &new)
+    }
+
     pub(crate) fn call(&mut self, action: &'static str, mut input: Value) -> Progress<Value> {
         self.calls += 1;
         if self.calls > MAX_CALLS {
@@ -216,6 +225,25 @@ impl<'a> Change<'a> {
     /// Makes a call whose only field is the resource's ID.
     pub(crate) fn send_id(&mut self, action: &'static str, field: &str) -> Progress {
         self.send(action, json!({field: self.id}))
+    }
+
+    /// Like [`Self::send_id`], for a call that takes a list of IDs.
+    pub(crate) fn send_ids(&mut self, action: &'static str, field: &str) -> Progress {
+        self.send(action, json!({field: [self.id]}))
+    }
+
+    /// Sends a list in `field`, unless it is empty. `resource` has the request's other fields.
+    pub(crate) fn send_list(
+        &mut self,
+        action: &'static str,
+        resource: &Value,
+        field: &str,
+        list: &[Value],
+    ) -> Progress {
+        if list.is_empty() {
+            return Ok(());
+        }
+        self.send(action, resource.clone().with(field, list))
     }
 
     /// Makes a call that removes something, which may have been removed already.

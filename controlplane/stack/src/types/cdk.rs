@@ -178,15 +178,10 @@ fn empty_repository(change: &mut Change<'_>) -> Progress {
     loop {
         let request = json!({"repositoryName": change.id, "maxResults": 100, "nextToken": next});
         let page = change.call("ecr:ListImages", request)?;
-        let digests = Vec::from_iter(
-            items(&page["imageIds"])
-                .iter()
-                .map(|id| json!({"imageDigest": id["imageDigest"]})),
-        );
-        if !digests.is_empty() {
-            let request = json!({"repositoryName": change.id, "imageIds": digests});
-            change.send("ecr:BatchDeleteImage", request)?;
-        }
+        let images = items(&page["imageIds"]).iter();
+        let digests = Vec::from_iter(images.map(|id| id.only(&["imageDigest"])));
+        let repository = json!({"repositoryName": change.id});
+        change.send_list("ecr:BatchDeleteImage", &repository, "imageIds", &digests)?;
 
         next = page["nextToken"].clone();
         if next.is_null() {

@@ -112,22 +112,6 @@ pub(super) const TYPES: &[ResourceType] = &[
     },
 ];
 
-/// Sends the items that a list has lost, and then those that it has gained.
-fn sync_list(
-    change: &mut Change<'_>,
-    property: &str,
-    (removed, added): (Vec<Value>, Vec<Value>),
-    [remove, add]: [&'static str; 2],
-    resource: &Value,
-) -> Progress {
-    for (action, entries) in [(remove, removed), (add, added)] {
-        if !entries.is_empty() {
-            change.send(action, resource.clone().with(property, entries))?;
-        }
-    }
-    Ok(())
-}
-
 fn sync_certificates(change: &mut Change<'_>) -> Progress {
     let (mut removed, added) = change.difference("Certificates");
     for other in change.others() {
@@ -138,12 +122,11 @@ fn sync_certificates(change: &mut Change<'_>) -> Progress {
         }
     }
 
-    let calls = [
-        elb!("RemoveListenerCertificates"),
-        elb!("AddListenerCertificates"),
-    ];
     let listener = change.values(&["ListenerArn"]);
-    sync_list(change, "Certificates", (removed, added), calls, &listener)
+    let action = elb!("RemoveListenerCertificates");
+    change.send_list(action, &listener, "Certificates", &removed)?;
+    let action = elb!("AddListenerCertificates");
+    change.send_list(action, &listener, "Certificates", &added)
 }
 
 /// An attribute that the template removes returns to the value that the resource was created with.
@@ -151,7 +134,7 @@ fn sync_attributes(
     change: &mut Change<'_>,
     property: &str,
     [describe, modify]: [&'static str; 2],
-    resource: Value,
+    resource: &Value,
 ) -> Progress {
     const DEFAULTS: &str = "default attributes";
     if !change.changed(&[property]) {
@@ -162,20 +145,12 @@ fn sync_attributes(
         change.set(DEFAULTS, &response["Attributes"]);
     }
 
-    let keys = |properties: &Value| {
-        let pairs = items(&properties[property]).iter();
-        Vec::from_iter(pairs.map(|pair| at(pair, "Key").clone()))
-    };
-    let removed = without(&keys(&change.old), &keys(&change.new));
+    let removed = change.removed_keys(property, "Key");
     let defaults = items(change.attribute(DEFAULTS))
         .iter()
         .filter(|pair| removed.contains(&pair["Key"]));
     let attributes = Vec::from_iter(items(&change[property]).iter().chain(defaults).cloned());
-
-    if !attributes.is_empty() {
-        change.send(modify, resource.with("Attributes", attributes))?;
-    }
-    Ok(())
+    change.send_list(modify, resource, "Attributes", &attributes)
 }
 
 /// Returns the end of an ARN, as CloudWatch's dimensions have it.
@@ -212,7 +187,7 @@ fn put_load_balancer(change: &mut Change<'_>) -> Progress {
         elb!("DescribeLoadBalancerAttributes"),
         elb!("ModifyLoadBalancerAttributes"),
     ];
-    sync_attributes(change, "LoadBalancerAttributes", calls, balancer)
+    sync_attributes(change, "LoadBalancerAttributes", calls, &balancer)
 }
 
 fn put_target_group(change: &mut Change<'_>) -> Progress {
@@ -235,14 +210,14 @@ fn put_target_group(change: &mut Change<'_>) -> Progress {
         )?;
     }
 
-    let calls = [elb!("DeregisterTargets"), elb!("RegisterTargets")];
-    let targets = change.difference("Targets");
-    sync_list(change, "Targets", targets, calls, &group)?;
+    let (removed, added) = change.difference("Targets");
+    change.send_list(elb!("DeregisterTargets"), &group, "Targets", &removed)?;
+    change.send_list(elb!("RegisterTargets"), &group, "Targets", &added)?;
     let calls = [
         elb!("DescribeTargetGroupAttributes"),
         elb!("ModifyTargetGroupAttributes"),
     ];
-    sync_attributes(change, "TargetGroupAttributes", calls, group)
+    sync_attributes(change, "TargetGroupAttributes", calls, &group)
 }
 
 /// Adds the defaults that depend on the group's protocol.
@@ -277,11 +252,11 @@ fn changed_actions(
     describe: &'static str,
     kind: &str,
 ) -> Progress<Value> {
-    let mut described = Value::Null;
+    let mut response = Value::Null;
     if change.changed(&[property]) {
-        described = change.call(describe, json!({format!("{kind}Arns"): [change.id]}))?;
+        response = change.call(describe, json!({format!("{kind}Arns"): [change.id]}))?;
     }
-    let live = at(&described, &format!("{kind}s.0.{property}"));
+    let live = at(&response, &format!("{kind}s.0.{property}"));
     let mut actions = change.overwrite(property, live);
 
     // A description omits a login's secret. The previous template's secret must reach only its own endpoint.
@@ -338,7 +313,7 @@ fn put_listener(change: &mut Change<'_>) -> Progress {
         elb!("DescribeListenerAttributes"),
         elb!("ModifyListenerAttributes"),
     ];
-    sync_attributes(change, "ListenerAttributes", calls, listener)
+    sync_attributes(change, "ListenerAttributes", calls, &listener)
 }
 
 fn put_rule(change: &mut Change<'_>) -> Progress {

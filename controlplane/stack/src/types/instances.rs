@@ -131,15 +131,9 @@ fn put_group(change: &mut Change<'_>) -> Progress {
         let tags = items(&group["Tags"]).iter().cloned();
         Vec::from_iter(tags.map(|tag| tag.with("ResourceId", &change.id)))
     });
-    for (action, tags) in [
-        ("autoscaling:DeleteTags", without(&old, &new)),
-        ("autoscaling:CreateOrUpdateTags", without(&new, &old)),
-    ] {
-        if !tags.is_empty() {
-            change.send(action, json!({"Tags": tags}))?;
-        }
-    }
-    Ok(())
+    let (removed, added) = (without(&old, &new), without(&new, &old));
+    change.send_list("autoscaling:DeleteTags", &json!({}), "Tags", &removed)?;
+    change.send_list("autoscaling:CreateOrUpdateTags", &json!({}), "Tags", &added)
 }
 
 fn put_template(change: &mut Change<'_>) -> Progress {

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::scaling::with_timestamps;
 use super::tags::style;
 use super::{BASE, ResourceType, properties};
-use crate::change::{Change, Fields, Progress, json_text, without};
+use crate::change::{Change, Fields, Progress, json_text};
 use crate::resource::Instance;
 use crate::value::{at, items};
 
@@ -212,26 +212,12 @@ fn put_rule(change: &mut Change<'_>) -> Progress {
                 .renamed("TagList", "Tags");
         }
     }
-    if !targets.is_empty() {
-        change.send(
-            "events:PutTargets",
-            json!({"Rule": change.id, "Targets": targets}),
-        )?;
-    }
-    Ok(())
+    let rule = json!({"Rule": change.id});
+    change.send_list("events:PutTargets", &rule, "Targets", &targets)
 }
 
 fn remove_targets(change: &mut Change<'_>) -> Progress {
-    let [old, new] = [&change.old, &change.new].map(|rule| {
-        let targets = items(&rule["Targets"]).iter();
-        Vec::from_iter(targets.map(|target| at(target, "Id").clone()))
-    });
-    let removed = without(&old, &new);
-    if !removed.is_empty() {
-        change.send(
-            "events:RemoveTargets",
-            json!({"Rule": change.id, "Ids": removed}),
-        )?;
-    }
-    Ok(())
+    let rule = json!({"Rule": change.id});
+    let removed = change.removed_keys("Targets", "Id");
+    change.send_list("events:RemoveTargets", &rule, "Ids", &removed)
 }

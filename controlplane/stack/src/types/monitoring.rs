@@ -75,12 +75,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             change.set("Arn", change.arn("cloudwatch", &resource));
             change.send("cloudwatch:PutMetricAlarm", change.new.except(&["Tags"]))
         },
-        delete: |change| {
-            change.send(
-                "cloudwatch:DeleteAlarms",
-                json!({"AlarmNames": [change.id]}),
-            )
-        },
+        delete: |change| change.send_ids("cloudwatch:DeleteAlarms", "AlarmNames"),
         ..BASE
     },
     ResourceType {
@@ -96,12 +91,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             let body = json_text(&change["DashboardBody"]);
             change.send("cloudwatch:PutDashboard", name.with("DashboardBody", body))
         },
-        delete: |change| {
-            change.send(
-                "cloudwatch:DeleteDashboards",
-                json!({"DashboardNames": [change.id]}),
-            )
-        },
+        delete: |change| change.send_ids("cloudwatch:DeleteDashboards", "DashboardNames"),
         ..BASE
     },
 ];

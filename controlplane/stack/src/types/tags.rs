@@ -65,6 +65,11 @@ pub(super) fn read(tags: &Value) -> BTreeMap<String, String> {
         .collect()
 }
 
+fn pairs(tags: &BTreeMap<String, String>, key_field: &str, value_field: &str) -> Value {
+    let pair = |(key, value): (&String, &String)| json!({key_field: key, value_field: value});
+    tags.iter().map(pair).collect()
+}
+
 impl Tags {
     pub(super) const INLINE: Self = Self {
         form: Form::Inline,
@@ -76,10 +81,7 @@ impl Tags {
         let mut tags = inherited.clone();
         tags.append(&mut read(&properties[self.property]));
         if !tags.is_empty() {
-            properties[self.property] = tags
-                .iter()
-                .map(|(key, value)| json!({"Key": key, "Value": value}))
-                .collect();
+            properties[self.property] = pairs(&tags, "Key", "Value");
         }
     }
 
@@ -100,25 +102,17 @@ impl Tags {
                 json!(key)
             }
         }));
-        if !removed.is_empty() {
-            let request = (self.resource)(change).with(self.remove.1, removed);
-            change.send(self.remove.0, request)?;
-        }
+        let resource = (self.resource)(change);
+        change.send_list(self.remove.0, &resource, self.remove.1, &removed)?;
 
         new.retain(|key, value| old.get(key) != Some(value));
         if !new.is_empty() {
             let added = match self.form {
                 Form::Map => json!(new),
-                Form::Kms => new
-                    .iter()
-                    .map(|(key, value)| json!({"TagKey": key, "TagValue": value}))
-                    .collect(),
-                Form::Pairs | Form::Keyed | Form::Inline => new
-                    .iter()
-                    .map(|(key, value)| json!({"Key": key, "Value": value}))
-                    .collect(),
+                Form::Kms => pairs(&new, "TagKey", "TagValue"),
+                Form::Pairs | Form::Keyed | Form::Inline => pairs(&new, "Key", "Value"),
             };
-            change.send(self.add.0, (self.resource)(change).with(self.add.1, added))?;
+            change.send(self.add.0, resource.with(self.add.1, added))?;
         }
         Ok(())
     }

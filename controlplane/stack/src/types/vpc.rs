@@ -7,6 +7,12 @@ use super::{BASE, ResourceType, properties};
 use crate::change::{Change, Fields, Progress, failure, filter, is_set, json_text};
 use crate::value::{at, items};
 
+const SUBNET_ATTRIBUTES: &[&str] = &[
+    "VpcId",
+    "CidrBlock",
+    "AvailabilityZone",
+    "AvailabilityZoneId",
+];
 const SUBNET_FLAGS: [&str; 3] = [
     "MapPublicIpOnLaunch",
     "AssignIpv6AddressOnCreation",
@@ -60,12 +66,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             Updatable: MapPublicIpOnLaunch = false, AssignIpv6AddressOnCreation = false, EnableDns64 = false;
         },
         replaces_if: |old, new| is_set(old, "Ipv6CidrBlock") && is_set(new, "Ipv6CidrBlock"),
-        attributes: &[
-            "VpcId",
-            "CidrBlock",
-            "AvailabilityZone",
-            "AvailabilityZoneId",
-        ],
+        attributes: SUBNET_ATTRIBUTES,
         id_attribute: Some("SubnetId"),
         tags: Some(EC2),
         put: put_subnet,
@@ -99,12 +100,7 @@ pub(super) const TYPES: &[ResourceType] = &[
         id_attribute: Some("Id"),
         tags: Some(EC2),
         put: put_endpoint,
-        delete: |change| {
-            change.send(
-                "ec2:DeleteVpcEndpoints",
-                json!({"VpcEndpointId": [change.id]}),
-            )
-        },
+        delete: |change| change.send_ids("ec2:DeleteVpcEndpoints", "VpcEndpointId"),
         ..BASE
     },
     ResourceType {
@@ -121,7 +117,7 @@ pub(super) const TYPES: &[ResourceType] = &[
             change.create("ec2:CreateFlowLogs", request, "flowLogIdSet.0")?;
             Ok(())
         },
-        delete: |change| change.send("ec2:DeleteFlowLogs", json!({"FlowLogId": [change.id]})),
+        delete: |change| change.send_ids("ec2:DeleteFlowLogs", "FlowLogId"),
         ..BASE
     },
 ];
@@ -173,12 +169,7 @@ fn put_subnet(change: &mut Change<'_>) -> Progress {
 
     let request = change.new.except(&SUBNET_FLAGS).except(&["Tags"]);
     let created = change.create("ec2:CreateSubnet", request, "subnet.subnetId")?;
-    for name in [
-        "VpcId",
-        "CidrBlock",
-        "AvailabilityZone",
-        "AvailabilityZoneId",
-    ] {
+    for name in SUBNET_ATTRIBUTES {
         change.set(name, at(&created["subnet"], name));
     }
     sync_flags(
