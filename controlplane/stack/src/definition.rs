@@ -59,9 +59,13 @@ impl Parameter {
         if self.is_hidden { MASK } else { value }
     }
 
+    fn effective(&self) -> &String {
+        self.resolved.as_ref().unwrap_or(&self.value)
+    }
+
     /// Returns the result of `Ref`.
     pub(crate) fn to_value(&self, declaration: &Value) -> Value {
-        let value = self.resolved.as_ref().unwrap_or(&self.value);
+        let value = self.effective();
         if is_list(declaration) {
             value.split(',').map(str::trim).collect()
         } else {
@@ -73,19 +77,9 @@ impl Parameter {
 impl Definition {
     /// Returns the values of the `NoEcho` parameters.
     pub(crate) fn secrets(&self) -> Vec<String> {
-        let hidden = self
-            .parameters
-            .values()
-            .filter(|parameter| parameter.is_hidden);
-        hidden
-            .map(|parameter| {
-                parameter
-                    .resolved
-                    .as_ref()
-                    .unwrap_or(&parameter.value)
-                    .clone()
-            })
-            .collect()
+        let parameters = self.parameters.values();
+        let hidden = parameters.filter(|parameter| parameter.is_hidden);
+        hidden.map(Parameter::effective).cloned().collect()
     }
 
     /// Masks the values of the `NoEcho` parameters.
@@ -148,9 +142,12 @@ pub fn parameters(
 
     let (mut parameters, mut missing) = (BTreeMap::new(), Vec::new());
     for (name, declaration) in template.section("Parameters") {
+        let inherited = previous
+            .get(name)
+            .filter(|_| given.get(name) == Some(&None));
         let value = match given.get(name) {
             Some(Some(value)) => Some(value.clone()),
-            Some(None) => previous.get(name).map(|parameter| parameter.value.clone()),
+            Some(None) => inherited.map(|parameter| parameter.value.clone()),
             None => default_value(declaration),
         };
         let Some(value) = value else {
@@ -164,19 +161,13 @@ pub fn parameters(
         })?;
 
         // Otherwise a new template could reveal a value that its author has never seen.
-        let was_hidden = given.get(name) == Some(&None)
-            && previous
-                .get(name)
-                .is_some_and(|parameter| parameter.is_hidden);
-        let is_hidden = is_hidden(declaration) || was_hidden;
-        parameters.insert(
-            name.clone(),
-            Parameter {
-                value,
-                resolved: None,
-                is_hidden,
-            },
-        );
+        let was_hidden = inherited.is_some_and(|parameter| parameter.is_hidden);
+        let parameter = Parameter {
+            value,
+            resolved: None,
+            is_hidden: is_hidden(declaration) || was_hidden,
+        };
+        parameters.insert(name.clone(), parameter);
     }
 
     if missing.is_empty() {

@@ -93,12 +93,23 @@ impl<'a> Evaluator<'a> {
         }
     }
 
-    /// Returns whether a resource or an output exists, given its `Condition`.
-    pub(crate) fn is_enabled(&mut self, entry: &Value) -> Result<bool, Invalid> {
-        match &entry["Condition"] {
-            Value::Null => Ok(true),
-            name => self.condition(name),
+    /// Returns the entries of a section whose condition holds.
+    pub(crate) fn enabled(
+        &mut self,
+        section: &str,
+    ) -> Result<Vec<(&'a String, &'a Value)>, Invalid> {
+        let (template, mut entries) = (self.template, Vec::new());
+        for (name, entry) in template.section(section) {
+            let condition = &entry["Condition"];
+            if condition.is_null()
+                || self
+                    .condition(condition)
+                    .map_err(|error| error.within(name))?
+            {
+                entries.push((name, entry));
+            }
         }
+        Ok(entries)
     }
 
     /// Checks the assertions of the `Rules` section.
@@ -179,16 +190,13 @@ impl<'a> Evaluator<'a> {
             }
             ("Fn::Not", [operand]) => return Ok((!self.truth(operand)?).into()),
             ("Fn::And" | "Fn::Or", operands) => {
-                let truths = operands
-                    .iter()
-                    .map(|operand| self.truth(operand))
-                    .collect::<Result<Vec<_>, _>>()?;
-                let truth = if name == "Fn::And" {
-                    !truths.contains(&false)
-                } else {
-                    truths.contains(&true)
-                };
-                return Ok(truth.into());
+                // Every operand is evaluated, so that an invalid one is always an error.
+                let (mut all, mut any) = (true, false);
+                for operand in operands {
+                    let truth = self.truth(operand)?;
+                    (all, any) = (all && truth, any || truth);
+                }
+                return Ok(Value::Bool(if name == "Fn::And" { all } else { any }));
             }
             ("Fn::Sub", [Value::String(pattern)]) => return self.substitute(pattern, &Value::Null),
             ("Fn::Sub", [Value::String(pattern), Value::Object(variables)]) => {
@@ -302,6 +310,7 @@ impl<'a> Evaluator<'a> {
 
     fn reference(&mut self, name: &str) -> Result<Value, Invalid> {
         let place = self.place;
+        let parameter = self.definition.parameters.get(name);
         Ok(match name {
             "AWS::NoValue" => Value::Null,
             "AWS::AccountId" => place.account.as_str().into(),
@@ -311,12 +320,7 @@ impl<'a> Evaluator<'a> {
             "AWS::Partition" => "aws".into(),
             "AWS::URLSuffix" => "amazonaws.com".into(),
             "AWS::NotificationARNs" => Value::Array(Vec::new()),
-            _ => match self
-                .definition
-                .parameters
-                .get(name)
-                .zip(self.template.entry("Parameters", name))
-            {
+            _ => match parameter.zip(self.template.entry("Parameters", name)) {
                 Some((parameter, declaration)) => parameter.to_value(declaration),
                 None => return self.resource(name, None),
             },

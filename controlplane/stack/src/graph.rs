@@ -62,26 +62,15 @@ impl Graph {
         let mut evaluator = Evaluator::new(&self.template, &self.definition, &self.place, None);
         evaluator.check_rules()?;
 
-        let mut enabled = BTreeSet::new();
-        for (name, entry) in self.template.section("Resources") {
-            if evaluator
-                .is_enabled(entry)
-                .map_err(|error| error.within(name))?
-            {
-                enabled.insert(name.clone());
-            }
-        }
+        let entries = evaluator.enabled("Resources")?;
+        let enabled = BTreeSet::from_iter(entries.iter().map(|&(name, _)| name.clone()));
         let inventory = Inventory::new(&self.template, &|name| enabled.contains(name));
         let bound = BTreeSet::from_iter(self.definition.bindings.keys().cloned());
         let inert = inventory.inert();
         self.to_bind = inventory.to_bind(&bound);
 
         let mut nodes = Vec::new();
-        for (name, entry) in self
-            .template
-            .section("Resources")
-            .filter(|(name, _)| enabled.contains(*name))
-        {
+        for (name, entry) in entries {
             let ownership = match (bound.contains(name), inert.contains(name)) {
                 (true, _) => Ownership::Bound,
                 (false, true) => Ownership::Inert,
@@ -105,21 +94,15 @@ impl Graph {
             node.depends_on.retain(|target| enabled.contains(target));
 
             // The properties of a resource in AWS are never evaluated here.
-            if ownership == Ownership::Managed && !self.to_bind.contains_key(name) {
+            if self.creates(&node) {
                 self.references.extend(references);
             }
             nodes.push(node);
         }
 
-        for (name, output) in self.template.section("Outputs") {
-            if evaluator
-                .is_enabled(output)
-                .map_err(|error| error.within(name))?
-            {
-                evaluator
-                    .evaluate(output)
-                    .map_err(|error| error.within(name))?;
-            }
+        for (name, output) in evaluator.enabled("Outputs")? {
+            let evaluated = evaluator.evaluate(output);
+            evaluated.map_err(|error| error.within(name))?;
         }
         self.references.append(&mut evaluator.references);
         if let Some((name, _)) = self
@@ -147,6 +130,11 @@ impl Graph {
 
     pub(crate) fn node(&self, logical_id: &str) -> Option<&Node> {
         self.nodes.iter().find(|node| node.logical_id == logical_id)
+    }
+
+    /// Returns whether Roadstead creates the resource. One that lacks its binding does not count.
+    pub(crate) fn creates(&self, node: &Node) -> bool {
+        node.ownership == Ownership::Managed && !self.to_bind.contains_key(&node.logical_id)
     }
 
     /// Returns a resource as the template has it.

@@ -123,31 +123,17 @@ pub fn check(
     deployed: Option<Deployed<'_>>,
     settings: &Settings,
 ) -> Result<(), Invalid> {
-    let managed = graph.nodes.iter().filter(|node| {
-        node.ownership == Ownership::Managed && !graph.to_bind.contains_key(&node.logical_id)
-    });
-    let managed = Vec::from_iter(managed);
+    let managed = Vec::from_iter(graph.nodes.iter().filter(|node| graph.creates(node)));
 
     let mut problems = unbound(graph);
     problems.extend(unmet_differences(&managed, settings));
-    problems.extend(
-        managed
-            .iter()
-            .filter_map(|node| unsupported_properties(graph, node)),
-    );
-    problems.extend(
-        managed
-            .iter()
-            .filter_map(|node| ignored_mount(graph, node, deployed)),
-    );
+    for node in managed {
+        problems.extend(unsupported_properties(graph, node));
+        problems.extend(ignored_mount(graph, node, deployed));
+    }
     problems.extend(missing_attributes(graph));
-    if let Some(deployed) = deployed {
-        problems.extend(
-            graph
-                .nodes
-                .iter()
-                .filter_map(|node| forbidden_change(graph, node, deployed)),
-        );
+    for node in &graph.nodes {
+        problems.extend(deployed.and_then(|deployed| forbidden_change(graph, node, deployed)));
     }
 
     if problems.is_empty() {
@@ -340,7 +326,7 @@ fn missing_attributes(graph: &Graph) -> impl Iterator<Item = String> {
             (Some(binding), Some(attribute)) if !binding.attributes.contains_key(attribute) => Some(format!(
                 "The binding of {name} needs the attribute {attribute:.100}. Run `ctl stack bind {stack} {name} --attribute {attribute:.100}=VALUE`."
             )),
-            (None, Some(attribute)) if node.ownership == Ownership::Managed && !graph.to_bind.contains_key(name) => {
+            (None, Some(attribute)) if graph.creates(node) => {
                 let is_known = types::find(&node.type_name)?.has_attribute(attribute);
                 (!is_known).then(|| format!("{name} ({}) has no attribute {attribute:.100}.", node.type_name))
             }

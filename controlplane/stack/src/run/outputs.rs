@@ -21,10 +21,7 @@ impl Run {
         world: World<'_>,
     ) -> Result<Vec<Output>, Invalid> {
         let mut outputs = Vec::new();
-        for (name, entry) in self.graph().template.section("Outputs") {
-            if !evaluator.is_enabled(entry)? {
-                continue;
-            }
+        for (name, entry) in evaluator.enabled("Outputs")? {
             let output = evaluator
                 .evaluate(entry)
                 .map_err(|error| error.within(name))?;
