@@ -89,22 +89,17 @@ pub(super) async fn create(api: &Api, request: StackRequest) -> Result<Value, Ap
     Ok(json!({"Id": change_set.id, "StackId": stack.id}))
 }
 
-/// Returns the changes that deploying the stored `definition` would make.
+/// Returns the changes that deploying the definition that is stored as `name` would make.
 async fn simulate(
     api: &Api,
     stack: &Stack,
-    definition: &str,
+    name: &str,
     prepared: &Prepared,
 ) -> Result<Vec<Value>, ApiError> {
     let copy = api.dry_run().await?;
-    operation::begin(
-        &copy,
-        &mut stack.clone(),
-        definition.to_owned(),
-        &prepared.graph.definition,
-        prepare::new_operation(None)?,
-    )
-    .await?;
+    let (mut stack, operation) = (stack.clone(), prepare::new_operation(None)?);
+    let definition = &prepared.graph.definition;
+    operation::begin(&copy, &mut stack, name, definition, operation).await?;
     runner::dry_run(&copy, &stack.id).await
 }
 
@@ -170,25 +165,18 @@ pub(super) fn find(
     reference: &str,
 ) -> Result<(Stack, ChangeSet), ApiError> {
     let (stack_name, name) = lookup::resolve(stack_name, reference);
-    let stack = lookup::stack(state, stack_name)?;
-    let change_set = stack
-        .as_ref()
-        .map(|stack| document::find::<ChangeSet>(state, &key(stack, name)))
-        .transpose()?
-        .flatten();
+    if let Some(stack) = lookup::stack(state, stack_name)?
+        && let Some(change_set) = document::find::<ChangeSet>(state, &key(&stack, name))?
+        && (name == reference || change_set.id == reference)
+    {
+        return Ok((stack, change_set));
+    }
 
-    let found =
-        stack.zip(change_set.filter(|change_set| name == reference || change_set.id == reference));
-    found.ok_or_else(|| {
-        let fault = Fault::new(
-            "ChangeSetNotFound",
-            format!("ChangeSet [{reference:.300}] does not exist"),
-        );
-        fault
-            .with_kind(roadstead_wire::ErrorKind::NotFound)
-            .with_status(http::StatusCode::NOT_FOUND)
-            .into()
-    })
+    let message = format!("ChangeSet [{reference:.300}] does not exist");
+    Err(Fault::new("ChangeSetNotFound", message)
+        .with_kind(roadstead_wire::ErrorKind::NotFound)
+        .with_status(http::StatusCode::NOT_FOUND)
+        .into())
 }
 
 fn execution_status(stack: &Stack, change_set: &ChangeSet) -> &'static str {
@@ -216,7 +204,7 @@ pub(super) async fn execute(api: &Api, request: ChangeSetRequest) -> Result<Noth
         return Ok(Nothing {});
     }
 
-    let definition = storage::definition(api, &stack, &change_set.definition).await?;
+    let definition = storage::definition(api, &state, &stack, &change_set.definition).await?;
     let (imports, bindings) = (
         imports::values(&state, &stack, &|_| true)?,
         binding::of_stack(&state, &stack)?,
@@ -253,14 +241,8 @@ pub(super) async fn execute(api: &Api, request: ChangeSetRequest) -> Result<Noth
         change_set: Some(change_set.name),
         ..prepare::new_operation(request.client_request_token)?
     };
-    operation::begin(
-        api,
-        &mut stack,
-        change_set.definition,
-        &definition,
-        operation,
-    )
-    .await?;
+    let name = &change_set.definition;
+    operation::begin(api, &mut stack, name, &definition, operation).await?;
     Ok(Nothing {})
 }
 
@@ -289,11 +271,9 @@ fn summary(stack: &Stack, change_set: &ChangeSet) -> Value {
 }
 
 pub(super) async fn describe(api: &Api, request: ChangeSetRequest) -> Result<Value, ApiError> {
-    let (stack, change_set) = find(
-        &*api.read().await?,
-        &request.stack_name,
-        &request.change_set_name,
-    )?;
+    let state = api.read().await?;
+    let (stack, change_set) = find(&state, &request.stack_name, &request.change_set_name)?;
+    let definition = storage::definition(api, &state, &stack, &change_set.definition).await?;
     let mut changes: Vec<Value> = storage::open(api, &change_set.changes).await?;
 
     if !request.include_property_values {
@@ -307,10 +287,7 @@ pub(super) async fn describe(api: &Api, request: ChangeSetRequest) -> Result<Val
     }
 
     let mut description = summary(&stack, &change_set);
-    describe::add_definition(
-        &mut description,
-        &storage::definition(api, &stack, &change_set.definition).await?,
-    );
+    describe::add_definition(&mut description, &definition);
     description["OnStackFailure"] = json!(change_set.on_failure);
     description["Changes"] = changes
         .into_iter()

@@ -103,9 +103,8 @@ pub(super) async fn stacks(api: &Api, request: NamedStackRequest) -> Result<Valu
     let mut descriptions = Vec::new();
     for stack in stacks {
         let mut description = summary(&stack);
-        // A failing update may replace the definition at any moment, so it must come from the same state as the stack.
         if let Some(name) = &stack.definition {
-            let definition = storage::definition_in(api, &state, &stack, name).await?;
+            let definition = storage::definition(api, &state, &stack, name).await?;
             add_definition(&mut description, &definition);
             description["Description"] = json!(definition.description);
         }
@@ -131,12 +130,8 @@ pub(super) struct ListStacksRequest {
 pub(super) async fn summaries(api: &Api, request: ListStacksRequest) -> Result<Value, ApiError> {
     let filter = &request.stack_status_filter;
     let is_wanted = |stack: &Stack| filter.is_empty() || filter.contains(&stack.status.name());
-    let (stacks, token) = page(
-        api,
-        &*api.read().await?,
-        request.next_token.as_deref(),
-        &is_wanted,
-    );
+    let state = api.read().await?;
+    let (stacks, token) = page(api, &state, request.next_token.as_deref(), &is_wanted);
     Ok(json!({"StackSummaries": Vec::from_iter(stacks.iter().map(summary)), "NextToken": token}))
 }
 
@@ -154,17 +149,21 @@ fn describe_event(stack: &Stack, event: &StackEvent, time_field: &str) -> Value 
     })
 }
 
-/// Lists the newest events first.
+/// Returns the names of a stack's events, the newest first.
+fn event_names<'a>(state: &'a ClusterState, stack: &Stack) -> Vec<&'a str> {
+    let documents = state.documents_in(DocumentKind::StackEvent, &stack.uuid);
+    let mut names = Vec::from_iter(documents.map(|(name, _)| name));
+    names.reverse();
+    names
+}
+
 pub(super) async fn events(api: &Api, request: NamedStackRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let stack = storage::existing(&state, &request.stack_name)?;
-    let names = storage::names_in(&state, DocumentKind::StackEvent, &stack);
-    let mut names = names.into_iter().rev().skip_while(|name| {
-        request
-            .next_token
-            .as_deref()
-            .is_some_and(|token| *name > token)
-    });
+    let token = request.next_token.as_deref();
+    let mut names = event_names(&state, &stack)
+        .into_iter()
+        .skip_while(|name| token.is_some_and(|token| *name > token));
 
     let mut events = Vec::new();
     for name in names.by_ref().take(PAGE_SIZE) {
@@ -193,8 +192,7 @@ fn failed_creations(state: &ClusterState, stack: &Stack) -> Result<Vec<StackEven
         return Ok(failures);
     }
 
-    let names = storage::names_in(state, DocumentKind::StackEvent, stack);
-    for name in names.into_iter().rev() {
+    for name in event_names(state, stack) {
         let event = find::<StackEvent>(state, name)?;
         let Some(event) = event.filter(|event| event.operation_id == stack.operation.id) else {
             break;

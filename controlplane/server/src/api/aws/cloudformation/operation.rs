@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use roadstead_core::state::document::readable;
 use roadstead_core::state::document::stack::{ChangeSet, OnFailure, Operation, Stack, Status};
-use roadstead_core::state::document::{Document as _, readable};
 use roadstead_stack::definition::Definition;
 use roadstead_stack::lookup;
 use roadstead_stack::run::{check_exports, status};
@@ -18,7 +18,6 @@ use crate::api::Api;
 use crate::api::aws::Nothing;
 use crate::clock;
 use crate::error::{ApiError, already_exists, fault};
-use crate::store::document::removal;
 
 const USER_INITIATED: &str = "User Initiated";
 
@@ -50,7 +49,7 @@ pub(super) fn check_updatable(stack: &Stack) -> Result<(), ApiError> {
 pub(super) async fn begin(
     api: &Api,
     stack: &mut Stack,
-    name: String,
+    name: &str,
     definition: &Definition,
     operation: Operation,
 ) -> Result<(), ApiError> {
@@ -63,24 +62,15 @@ pub(super) async fn begin(
     if !stack.status.is_failed() {
         stack.previous = stack.definition.take();
     }
-    stack.definition = Some(name);
+    stack.definition = Some(name.to_owned());
     stack.imports.extend(definition.imports.keys().cloned());
 
     // The other change sets describe a stack that is about to change.
-    let state = api.newest();
-    let executed = operation
-        .change_set
-        .as_ref()
-        .map(|name| lookup::key(stack, name));
-    let obsolete = storage::names_in(&state, ChangeSet::KIND, stack)
-        .into_iter()
-        .filter(|name| Some(*name) != executed.as_deref());
-    api.write_all(
-        obsolete
-            .map(|name| removal::<ChangeSet>(&state, name))
-            .collect(),
-    )
-    .await?;
+    let executed = operation.change_set.as_ref();
+    let executed = executed.map(|name| lookup::key(stack, name));
+    let is_obsolete = |name: &str| Some(name) != executed.as_deref();
+    let obsolete = storage::removals::<ChangeSet>(&api.newest(), stack, &is_obsolete);
+    api.write_all(obsolete).await?;
 
     enter(api, stack, next, operation).await
 }
@@ -98,11 +88,8 @@ async fn enter(
 
 async fn deploy(api: &Api, mut stack: Stack, request: StackRequest) -> Result<Value, ApiError> {
     prepare::authorize(api, &api.newest(), &mut stack, request.role_arn.as_deref())?;
-    if let Some((parent, logical_id)) = api
-        .context
-        .stack
-        .as_ref()
-        .zip(request.logical_resource_id.as_ref())
+    if let Some(logical_id) = &request.logical_resource_id
+        && let Some(parent) = &api.context.stack
     {
         let parent = storage::existing(&api.newest(), parent)?;
         stack.nested_path = Some(format!("{}/{logical_id}", parent.path()));
@@ -126,8 +113,9 @@ async fn deploy(api: &Api, mut stack: Stack, request: StackRequest) -> Result<Va
         deletes_new_resources: request.retain_except_on_create,
         ..prepare::new_operation(request.client_request_token)?
     };
-    let name = storage::add_definition(api, &stack, &prepared.graph.definition).await?;
-    begin(api, &mut stack, name, &prepared.graph.definition, operation).await?;
+    let definition = &prepared.graph.definition;
+    let name = storage::add_definition(api, &stack, definition).await?;
+    begin(api, &mut stack, &name, definition, operation).await?;
     Ok(started(&stack))
 }
 
@@ -192,15 +180,11 @@ pub(super) async fn delete(api: &Api, request: DeleteStackRequest) -> Result<Not
         return Err(wrong_status(&stack, "deleted"));
     }
     // Only the outer stack's own operations may delete a part of a protected stack.
-    let root = stack
-        .ancestors
-        .first()
-        .filter(|_| api.context.stack.is_none());
-    if stack.is_protected
-        || root
-            .and_then(|id| lookup::stack(&state, id).ok()?)
-            .is_some_and(|root| root.is_protected)
-    {
+    let root = match (&api.context.stack, stack.ancestors.first()) {
+        (None, Some(id)) => lookup::stack(&state, id)?,
+        _ => None,
+    };
+    if stack.is_protected || root.is_some_and(|root| root.is_protected) {
         return Err(validation(format!(
             "Stack [{}] cannot be deleted while TerminationProtection is enabled",
             stack.name
@@ -269,12 +253,8 @@ pub(super) async fn cancel(api: &Api, request: RollbackRequest) -> Result<Nothin
         return Err(wrong_status(&stack, "cancelled"));
     }
 
-    let event = status::abort(
-        &mut stack,
-        OnFailure::Rollback,
-        "A user cancelled the update.".to_owned(),
-        clock::now(),
-    );
+    let cause = "A user cancelled the update.".to_owned();
+    let event = status::abort(&mut stack, OnFailure::Rollback, cause, clock::now());
     storage::save(api, &mut stack, &[event]).await?;
     Ok(Nothing {})
 }

@@ -218,13 +218,13 @@ pub(super) fn authorize(
 /// Returns the text of a template, or `None` if the request names none.
 pub(super) async fn source(
     api: &Api,
-    body: Option<&str>,
-    url: Option<&str>,
+    body: &Option<String>,
+    url: &Option<String>,
 ) -> Result<Option<String>, ApiError> {
     match (body, url) {
         (Some(_), Some(_)) => Err(validation("Specify either TemplateBody or TemplateURL.")),
         (None, Some(url)) => staging::read_template(api, url).await.map(Some),
-        (body, None) => Ok(body.map(str::to_owned)),
+        (body, None) => Ok(body.clone()),
     }
 }
 
@@ -251,13 +251,7 @@ pub(super) async fn definition(
         .map(|graph| graph.definition.clone())
         .unwrap_or_default();
 
-    let text = match source(
-        api,
-        request.template_body.as_deref(),
-        request.template_url.as_deref(),
-    )
-    .await?
-    {
+    let text = match source(api, &request.template_body, &request.template_url).await? {
         Some(text) if !request.use_previous_template => text,
         None if request.use_previous_template && deployed.is_some() => previous.template.clone(),
         _ => {
@@ -330,17 +324,12 @@ pub(super) async fn definition(
 }
 
 fn check_capability(template: &Template, given: &[String]) -> Result<(), ApiError> {
+    let grants = |needed: &str| given.iter().any(|capability| capability == needed);
     match template.capability() {
-        Some(needed)
-            if !given
-                .iter()
-                .any(|capability| capability == needed || capability == "CAPABILITY_NAMED_IAM") =>
-        {
-            Err(fault(
-                "InsufficientCapabilitiesException",
-                format!("Requires capabilities : [{needed}]"),
-            ))
-        }
+        Some(needed) if !grants(needed) && !grants("CAPABILITY_NAMED_IAM") => Err(fault(
+            "InsufficientCapabilitiesException",
+            format!("Requires capabilities : [{needed}]"),
+        )),
         _ => Ok(()),
     }
 }

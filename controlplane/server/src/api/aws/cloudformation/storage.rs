@@ -1,7 +1,7 @@
 //! Reads and writes the documents of a stack.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{Read as _, Write as _};
+use std::io::Write as _;
 use std::time::Duration;
 
 use flate2::Compression;
@@ -39,36 +39,19 @@ pub(in crate::api::aws) async fn seal(
     value: &impl Serialize,
 ) -> Result<Sealed, ApiError> {
     let json = serde_json::to_vec(value).expect("the types of a stack serialize");
-    Box::pin(seal_bytes(api, json)).await
-}
-
-async fn seal_bytes(api: &Api, json: Vec<u8>) -> Result<Sealed, ApiError> {
     let mut encoder = DeflateEncoder::new(Vec::new(), Compression::default());
     let deflated = encoder.write_all(&json).and_then(|()| encoder.finish());
-    Ok(api
-        .services
-        .sealing
-        .seal(SEALED_AS, &deflated.expect("writing to memory succeeds"))
-        .await?)
+    let deflated = deflated.expect("writing to memory succeeds");
+    Ok(Box::pin(api.services.sealing.seal(SEALED_AS, &deflated)).await?)
 }
 
 pub(in crate::api::aws) async fn open<T: DeserializeOwned>(
     api: &Api,
     sealed: &Sealed,
 ) -> Result<T, ApiError> {
-    let json = Box::pin(open_bytes(api, sealed)).await?;
-    serde_json::from_slice(&json).map_err(|_| unreadable())
-}
-
-async fn open_bytes(api: &Api, sealed: &Sealed) -> Result<Vec<u8>, ApiError> {
-    let (deflated, mut json) = (
-        api.services.sealing.open(SEALED_AS, sealed).await?,
-        Vec::new(),
-    );
-    DeflateDecoder::new(deflated.as_slice())
-        .read_to_end(&mut json)
-        .map_err(|_| unreadable())?;
-    Ok(json)
+    let deflated = Box::pin(api.services.sealing.open(SEALED_AS, sealed)).await?;
+    let json = std::io::read_to_string(DeflateDecoder::new(deflated.as_slice()));
+    serde_json::from_str(&json.map_err(|_| unreadable())?).map_err(|_| unreadable())
 }
 
 /// The parser's error is left out, because it could quote a secret.
@@ -109,15 +92,8 @@ pub(super) fn place(state: &ClusterState, stack: &Stack) -> Place {
     }
 }
 
+/// A failing update may replace the definition at any moment, so `stack` should come from `state`.
 pub(super) async fn definition(
-    api: &Api,
-    stack: &Stack,
-    name: &str,
-) -> Result<Definition, ApiError> {
-    definition_in(api, &api.newest(), stack, name).await
-}
-
-pub(super) async fn definition_in(
     api: &Api,
     state: &ClusterState,
     stack: &Stack,
@@ -132,8 +108,9 @@ pub(super) async fn current_graph(api: &Api, stack: &Stack) -> Result<Option<Gra
     let Some(name) = &stack.definition else {
         return Ok(None);
     };
-    let definition = definition(api, stack, name).await?;
-    let graph = Graph::new(definition, place(&api.newest(), stack));
+    let state = api.newest();
+    let definition = definition(api, &state, stack, name).await?;
+    let graph = Graph::new(definition, place(&state, stack));
     graph.map(Some).map_err(invalid)
 }
 
@@ -144,12 +121,9 @@ pub(super) async fn add_definition(
     definition: &Definition,
 ) -> Result<String, ApiError> {
     let (name, content) = (id::hex32(), seal(api, definition).await?);
-    api.command(replacement(
-        &api.newest(),
-        &key(stack, &name),
-        &StoredDefinition { content },
-    )?)
-    .await?;
+    let stored = StoredDefinition { content };
+    let command = replacement(&api.newest(), &key(stack, &name), &stored)?;
+    api.command(command).await?;
     Ok(name)
 }
 
@@ -208,14 +182,10 @@ pub(super) async fn save_resource(
 
     let event = newest.cloned().or(earlier);
     let command = match event.filter(|_| !resource.is_empty()) {
-        Some(event) => replacement(
-            &state,
-            &name,
-            &StackResource {
-                event,
-                content: seal(api, resource).await?,
-            },
-        )?,
+        Some(event) => {
+            let content = seal(api, resource).await?;
+            replacement(&state, &name, &StackResource { event, content })?
+        }
         None => removal::<StackResource>(&state, &name),
     };
     api.command(command).await
@@ -251,17 +221,13 @@ pub(super) async fn save(
 
     // A long wait can report new causes for hours.
     if is_new_operation || stack.revision.is_multiple_of(100) {
-        let names = names_in(&state, StackEvent::KIND, stack);
-        let excess = names.len().saturating_sub(if is_new_operation {
+        let kept = if is_new_operation {
             MAX_OLD_EVENTS
         } else {
             MAX_EVENTS
-        });
-        commands.extend(
-            names[..excess]
-                .iter()
-                .map(|name| removal::<StackEvent>(&state, name)),
-        );
+        };
+        commands = removals::<StackEvent>(&state, stack, &|_| true);
+        commands.truncate(commands.len().saturating_sub(kept));
     }
     stack.revision += 1;
     for (index, event) in events.iter().enumerate() {
@@ -270,11 +236,8 @@ pub(super) async fn save(
             at: event.at.after(Duration::from_millis(index as u64)),
             ..event.clone()
         };
-        commands.push(replacement(
-            &state,
-            &key(stack, &format!("{:010}-{index}", stack.revision)),
-            &event,
-        )?);
+        let name = key(stack, &format!("{:010}-{index}", stack.revision));
+        commands.push(replacement(&state, &name, &event)?);
     }
 
     if stack.status == Status::DeleteComplete {
@@ -290,24 +253,13 @@ pub(super) async fn save(
 
 pub(super) async fn remove_unused_definitions(api: &Api, stack: &Stack) -> Result<(), ApiError> {
     let state = api.newest();
-    let of_change_sets = lookup::change_sets(&state, stack)
-        .into_iter()
-        .map(|change_set| change_set.definition);
-    let used = of_change_sets
-        .chain(stack.definition.clone())
-        .chain(stack.previous.clone());
-    let used = BTreeSet::from_iter(used.map(|name| key(stack, &name)));
+    let change_sets = lookup::change_sets(&state, stack);
+    let used = change_sets.iter().map(|change_set| &change_set.definition);
+    let used = used.chain(&stack.definition).chain(&stack.previous);
+    let used = BTreeSet::from_iter(used.map(|name| key(stack, name)));
 
-    let unused = names_in(&state, StoredDefinition::KIND, stack)
-        .into_iter()
-        .filter(|name| !used.contains(*name));
-    api.write_all(
-        unused
-            .map(|name| removal::<StoredDefinition>(&state, name))
-            .collect(),
-    )
-    .await
-    .map(drop)
+    let unused = removals::<StoredDefinition>(&state, stack, &|name| !used.contains(name));
+    api.write_all(unused).await.map(drop)
 }
 
 /// Frees the name of a deleted stack. Its events stay for a while, because clients follow them to the end.
@@ -317,33 +269,25 @@ fn retirement(state: &ClusterState, stack: &Stack) -> Result<Vec<Command>, ApiEr
         removal::<Stack>(state, &lookup::stored_as(state, stack)?),
         replacement(state, &stored_as(stack), stack)?,
     ];
-    commands.extend(
-        names_in(state, ChangeSet::KIND, stack)
-            .iter()
-            .map(|name| removal::<ChangeSet>(state, name)),
-    );
+    commands.extend(removals::<ChangeSet>(state, stack, &|_| true));
 
     let mut deleted = readable::<Stack>(state);
     deleted.retain(|other| other.status == Status::DeleteComplete);
     deleted.sort_by_key(|other| std::cmp::Reverse(other.changed_at));
     for old in deleted.iter().skip(MAX_DELETED_STACKS - 1) {
         commands.push(removal::<Stack>(state, &stored_as(old)));
-        commands.extend(
-            names_in(state, StackEvent::KIND, old)
-                .iter()
-                .map(|name| removal::<StackEvent>(state, name)),
-        );
+        commands.extend(removals::<StackEvent>(state, old, &|_| true));
     }
     Ok(commands)
 }
 
-pub(super) fn names_in<'a>(
-    state: &'a ClusterState,
-    kind: DocumentKind,
+/// Returns the commands that remove a stack's selected documents of one type, in the order of their names.
+pub(super) fn removals<T: Document>(
+    state: &ClusterState,
     stack: &Stack,
-) -> Vec<&'a str> {
-    state
-        .documents_in(kind, &stack.uuid)
-        .map(|(name, _)| name)
-        .collect()
+    is_selected: &dyn Fn(&str) -> bool,
+) -> Vec<Command> {
+    let documents = state.documents_in(T::KIND, &stack.uuid);
+    let selected = documents.filter(|(name, _)| is_selected(name));
+    Vec::from_iter(selected.map(|(name, _)| removal::<T>(state, name)))
 }

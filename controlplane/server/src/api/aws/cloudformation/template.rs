@@ -11,6 +11,8 @@ use super::{change_set, invalid, prepare, storage, validation};
 use crate::api::Api;
 use crate::error::ApiError;
 
+const ONE_TEMPLATE: &str = "Specify exactly one template.";
+
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct GetTemplateRequest {
@@ -19,29 +21,28 @@ pub(super) struct GetTemplateRequest {
     template_stage: Option<String>,
 }
 
-/// A stack that is only being reviewed has an empty template.
-async fn of_stack(api: &Api, name: &str) -> Result<String, ApiError> {
+/// Returns the template of a change set, or else of the stack. A stack that is only being reviewed has an empty one.
+async fn stored(api: &Api, stack: &str, change_set: Option<&str>) -> Result<String, ApiError> {
     let state = api.read().await?;
-    let stack = storage::existing(&state, name)?;
-    match &stack.definition {
-        Some(definition) => Ok(storage::definition_in(api, &state, &stack, definition)
-            .await?
-            .template),
-        None => Ok(String::new()),
-    }
+    let (name, stack) = match change_set {
+        Some(name) => {
+            let (stack, change_set) = change_set::find(&state, stack, name)?;
+            (Some(change_set.definition), stack)
+        }
+        None => {
+            let stack = storage::existing(&state, stack)?;
+            (stack.definition.clone(), stack)
+        }
+    };
+    let Some(name) = name else {
+        return Ok(String::new());
+    };
+    let definition = storage::definition(api, &state, &stack, &name).await?;
+    Ok(definition.template)
 }
 
 pub(super) async fn get(api: &Api, request: GetTemplateRequest) -> Result<Value, ApiError> {
-    let mut body = match &request.change_set_name {
-        Some(name) => {
-            let (stack, change_set) =
-                change_set::find(&*api.read().await?, &request.stack_name, name)?;
-            storage::definition(api, &stack, &change_set.definition)
-                .await?
-                .template
-        }
-        None => of_stack(api, &request.stack_name).await?,
-    };
+    let mut body = stored(api, &request.stack_name, request.change_set_name.as_deref()).await?;
     if request.template_stage.as_deref() == Some("Processed") && !body.is_empty() {
         body = Template::parse(&body).map_err(invalid)?.to_json();
     }
@@ -69,35 +70,21 @@ pub(super) async fn validate(
     api: &Api,
     request: ValidateTemplateRequest,
 ) -> Result<Value, ApiError> {
-    let ValidateTemplateRequest {
-        template_body,
-        template_url,
-    } = request;
-    summarize(
-        api,
-        SummaryRequest {
-            stack_name: None,
-            template_body,
-            template_url,
-        },
-    )
-    .await
+    let text = prepare::source(api, &request.template_body, &request.template_url).await?;
+    summary(&text.ok_or_else(|| validation(ONE_TEMPLATE))?)
 }
 
 pub(super) async fn summarize(api: &Api, request: SummaryRequest) -> Result<Value, ApiError> {
-    let given = prepare::source(
-        api,
-        request.template_body.as_deref(),
-        request.template_url.as_deref(),
-    )
-    .await?;
-    let text = match (given, request.stack_name) {
-        (Some(text), None) => text,
-        (None, Some(name)) => of_stack(api, &name).await?,
-        _ => return Err(validation("Specify exactly one template.")),
-    };
-    let template = Template::parse(&text).map_err(invalid)?;
+    let text = prepare::source(api, &request.template_body, &request.template_url).await?;
+    match (text, request.stack_name) {
+        (Some(text), None) => summary(&text),
+        (None, Some(name)) => summary(&stored(api, &name, None).await?),
+        _ => Err(validation(ONE_TEMPLATE)),
+    }
+}
 
+fn summary(text: &str) -> Result<Value, ApiError> {
+    let template = Template::parse(text).map_err(invalid)?;
     let parameters = template.section("Parameters").map(|(name, declaration)| {
         json!({
             "ParameterKey": name,
