@@ -14,6 +14,9 @@ use crate::resource::{Instance, Ownership, Resource, current_instances, load_bal
 use crate::template::Template;
 use crate::value::{Invalid, UNKNOWN, fields, has_unknown, invalid, items, text, weight};
 
+const GENERATED_BY_SAM: &str = ". If SAM generates this resource, remove the reference, or deploy the template that \
+    `aws cloudformation get-template --template-stage Processed` reads from the stack in AWS";
+
 /// A logical ID, and the attribute if it is not a `Ref`.
 pub(crate) type Reference = (String, Option<String>);
 
@@ -375,7 +378,12 @@ impl<'a> Evaluator<'a> {
 
     fn resource(&mut self, name: &str, attribute: Option<&str>) -> Result<Value, Invalid> {
         if self.template.entry("Resources", name).is_none() {
-            return Err(invalid!("Unresolved resource dependencies [{name:.255}]"));
+            let mut types = self.template.resource_types();
+            let is_sam = types.any(|name| name.starts_with("AWS::Serverless::"));
+            let hint = if is_sam { GENERATED_BY_SAM } else { "" };
+            return Err(invalid!(
+                "Unresolved resource dependencies [{name:.255}]{hint}"
+            ));
         }
         let Some(resources) = self.resources else {
             self.references

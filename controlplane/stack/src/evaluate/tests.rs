@@ -235,3 +235,13 @@ fn fuzz_template() {
         }
     });
 }
+
+#[test]
+fn a_reference_to_a_resource_that_sam_generates_names_the_next_step() {
+    let template = "
+Transform: AWS::Serverless-2016-10-31
+Resources: {Hello: {Type: 'AWS::Serverless::Function'}}
+Outputs: {Api: {Value: !Ref ServerlessRestApi}}";
+    let error = graph(template).unwrap_err().0;
+    assert!(error.contains("--template-stage Processed"), "{error}");
+}
