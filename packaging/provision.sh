@@ -23,6 +23,7 @@ Options:
   --address ADDRESS    the address that other hosts use to reach this one; required for a new server or agent.
                        An agent needs an IP address. For a server, HOST:PORT overrides the default port, 7443
   --first              create a new control plane with this host as its first server
+  --account ID         with --first: the twelve-digit account ID in ARNs [default: 000000000000]
   --join HOST[:PORT]   join an existing control plane through this server
   --servers HOST[:PORT],...
                        all current and planned servers, saved in the settings of a new agent or lb. By default, the role
@@ -85,7 +86,7 @@ wrong() {
 
 # ---- what is asked for --------------------------------------------------------------------------------------------
 
-new_binary='' address='' first='' server='' servers='' cluster='' timeout_seconds=120 remove='' with_volumes=''
+new_binary='' address='' first='' account='' server='' servers='' cluster='' timeout_seconds=120 remove='' with_volumes=''
 declare -A token=() asked=()
 
 read_arguments() {
@@ -101,7 +102,7 @@ read_arguments() {
             --first) first=yes ;;
             --remove) remove=yes ;;
             --with-volumes) with_volumes=--with-volumes ;;
-            --binary | --address | --join | --servers | --cluster | --token | --timeout | --patience)
+            --binary | --address | --account | --join | --servers | --cluster | --token | --timeout | --patience)
                 [ $# -gt 0 ] || wrong "$option needs a value"
                 take "$option" "$1"
                 shift
@@ -118,6 +119,10 @@ take() {
         --address) address=$2 ;;
         --join) server=$2 ;;
         --servers) servers=$2 ;;
+        --account)
+            [[ $2 =~ ^[0-9]{12}$ ]] || wrong "--account: the ID must have twelve digits"
+            account=$2
+            ;;
         --cluster)
             [[ $2 =~ ^[A-Za-z0-9_-]{1,255}$ ]] || wrong "--cluster: the name must be 1 to 255 letters, digits, hyphens or underscores"
             cluster=$2
@@ -141,7 +146,7 @@ check_arguments() {
     [ "$(id -u)" = 0 ] || fail "only root can install units; run it with sudo"
     [ -d /run/systemd/system ] || fail "systemd is required, but is not running on this host"
     if [ -n "$remove" ]; then
-        [ -z "$new_binary$address$first$server$servers$cluster${token[*]-}" ] || wrong "--remove cannot be combined with installation options"
+        [ -z "$new_binary$address$first$account$server$servers$cluster${token[*]-}" ] || wrong "--remove cannot be combined with installation options"
         return
     fi
     [ -z "$with_volumes" ] || wrong "--with-volumes requires --remove agent"
@@ -174,6 +179,17 @@ check_arguments() {
         wrong "--first: this host's server has already joined another control plane; see $data/server/joined.toml"
     check_address
     check_cluster
+    check_account
+}
+
+check_account() {
+    local file=$settings/controlplane.toml current
+    [ -n "$account" ] || return 0
+    [ -n "$first" ] || is_first 2>/dev/null || wrong "--account applies only to the first server"
+    [ -e $file ] || return 0
+    current=$(sed -n 's/^account *= *"\([^"]*\)".*/\1/p' $file)
+    [ "${current:-000000000000}" = "$account" ] ||
+        wrong "--account: this control plane has the account ${current:-000000000000}, which cannot be changed"
 }
 
 check_cluster() {
@@ -425,6 +441,7 @@ write_settings() {
         # Users of a cluster with several hosts push images from their own machines.
         [ -n "$servers" ] && reach=0.0.0.0 || reach=127.0.0.1
         [ "$role" != server ] || printf '\n# The registry, the console and the AWS API. Other machines need HTTPS and credentials.\naws_bind = "%s:7480"\n' "$reach"
+        [ "$role" != server ] || [ -z "$account" ] || printf '\naccount = "%s"\n' "$account"
         [ "$role" = server ] || [ -z "$servers" ] || printf '\nendpoints = [%s]\n' "$(endpoints)"
     } | put "$file" 0644
     # A host driver's URL can contain a password.

@@ -11,8 +11,8 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use roadstead_client::durable;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 /// Why a configuration cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -220,6 +220,36 @@ pub fn bytes(key: &'static str, text: &str) -> Result<u64, ConfigError> {
     number
         .checked_mul(unit)
         .ok_or_else(|| wrong("the size is too large".into()))
+}
+
+/// The setting `account` of each command that can create a control plane.
+#[derive(Debug, Default, clap::Args, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct AccountFlag {
+    /// Twelve-digit account ID to use in ARNs [default: 000000000000].
+    ///
+    /// It cannot be changed after the control plane is created.
+    #[arg(long, env = "ROADSTEAD_ACCOUNT")]
+    pub account: Option<String>,
+}
+
+impl AccountFlag {
+    /// Returns the account, if one is set.
+    ///
+    /// # Errors
+    /// Fails unless it has twelve digits.
+    pub fn twelve_digits(&self) -> Result<Option<String>, ConfigError> {
+        match &self.account {
+            Some(id) if id.len() != 12 || !id.bytes().all(|byte| byte.is_ascii_digit()) => {
+                Err(ConfigError::Value {
+                    key: "account",
+                    value: id.clone(),
+                    cause: "an account ID must have twelve digits".into(),
+                })
+            }
+            account => Ok(account.clone()),
+        }
+    }
 }
 
 /// Parses the setting `ec2_metadata`.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Subcommand;
-use roadstead_base::config::{self, ConfigError};
+use roadstead_base::config::{self, AccountFlag, ConfigError};
 use roadstead_base::error::Error;
 use roadstead_base::join::{self, Record};
 use roadstead_base::{logging, stop};
@@ -105,9 +105,8 @@ pub struct Settings {
     /// Region name to use in ARNs [default: us-east-1].
     #[arg(long, env = "ROADSTEAD_REGION")]
     region: Option<String>,
-    /// Twelve-digit account ID to use in ARNs [default: 000000000000].
-    #[arg(long, env = "ROADSTEAD_ACCOUNT")]
-    account: Option<String>,
+    #[command(flatten)]
+    account: AccountFlag,
     /// How long an agent can be silent before it is suspected of failure [default: 2s].
     ///
     /// A suspected host gets no new tasks, and load balancers probe its targets.
@@ -248,8 +247,8 @@ fn resolve(settings: Settings) -> Result<Config, ConfigError> {
     if let Some(region) = settings.region {
         (config.region, config.any_region) = (region, false);
     }
-    if let Some(account) = settings.account {
-        config.account = twelve_digits(account)?;
+    if let Some(account) = settings.account.twelve_digits()? {
+        config.account = account;
     }
     for (key, text, target) in [
         (
@@ -380,17 +379,6 @@ fn members(texts: &[String], id: u64) -> Result<BTreeMap<u64, Endpoint>, ConfigE
     }
 }
 
-fn twelve_digits(account: String) -> Result<String, ConfigError> {
-    if account.len() == 12 && account.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Ok(account);
-    }
-    Err(ConfigError::Value {
-        key: "account",
-        value: account,
-        cause: "an account ID must have twelve digits".into(),
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -441,7 +429,9 @@ mod tests {
             ),
             (
                 Settings {
-                    account: Some("1".into()),
+                    account: AccountFlag {
+                        account: Some("1".into()),
+                    },
                     ..Settings::default()
                 },
                 "account: `1` is not valid",

@@ -42,7 +42,8 @@ fn addition_in_15(command: &Command) -> Option<&'static str> {
             .then_some("the cluster of an Auto Scaling group"),
         // An older server finds a stack only under its plain name.
         Command::ChangeDocument { id, .. } => {
-            (id.kind == DocumentKind::Stack && id.name.contains(':')).then_some("a new stack")
+            let is_regional = id.kind == DocumentKind::Stack && id.name.contains(':');
+            is_regional.then_some("stacks with the same name in several regions")
         }
         Command::AdoptTask { .. } => Some("the adoption of a task"),
         Command::UpdateService { update, .. } => {

@@ -148,6 +148,10 @@ async fn register(
             at: clock::now(),
         })
         .await?;
+    if !api.is_dry_run() {
+        api.services.registry.learn_from(&content).await?;
+    }
+
     // Another client may have registered since.
     let found = state
         .revisions(&content.family)

@@ -53,6 +53,10 @@ pub(super) async fn register(
             at: clock::now(),
         })
         .await?;
+    if !api.is_dry_run() {
+        api.services.registry.learn_from(&content).await?;
+    }
+
     let mut response = registered(&state, &content);
     response.task_definition = response
         .task_definition
