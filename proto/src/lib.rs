@@ -5,7 +5,7 @@
 //! gives their messages the JSON shapes of the AWS CLI.
 //!
 //! `console` has the additional operations that `ctl` needs. `agent`, `lb`, `raft`, `join`, `maintenance` and `stream`
-//! are internal. `rpc` is the transport for all of them.
+//! are internal. `rpc` has the descriptors of the public methods.
 
 #![allow(
     missing_debug_implementations,

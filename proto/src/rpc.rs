@@ -1,24 +1,21 @@
-//! gRPC on encoded messages, so that the transport is compiled once and not once for each method.
+//! The public methods on encoded messages, so that the operation table and `ctl` need one transport for all of them.
 //!
-//! The generated clients call [`Transport`], and so does `ctl` with the descriptor of a method. A server receives an [`Incoming`] call, and the method's descriptor ([`Unary`],
-//! [`ServerStream`] or [`Bidirectional`]) converts between its bytes and the handler's types.
+//! `ctl` passes the path of a method to [`call`]. A server receives an [`Incoming`] call. On both sides, the method's descriptor
+//! ([`Unary`], [`ServerStream`] or [`Bidirectional`]) converts between bytes and messages.
 
 #![expect(
     clippy::needless_pass_by_value,
     reason = "the three kinds of method share the signatures of `decode` and `encode`"
 )]
 
-pub(crate) mod server;
-
 use std::marker::PhantomData;
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
-use std::time::Duration;
 
 pub use prost::Message;
 use prost::bytes::{Buf as _, BufMut as _, Bytes};
 use tonic::client::Grpc;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
+use tonic::codegen::BoxFuture;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::codegen::tokio_stream::{self, Stream, StreamExt as _};
 use tonic::transport::Channel;
@@ -77,98 +74,30 @@ fn undecodable(error: &prost::DecodeError) -> Status {
     Status::internal(error.to_string())
 }
 
-/// A client's connection.
-#[derive(Debug, Clone)]
-pub struct Transport {
-    grpc: Grpc<Channel>,
-    timeout: Option<Duration>,
+/// Returns a client that is ready for one call, and accepts response messages of up to `max_response` bytes.
+pub async fn client(channel: Channel, max_response: usize) -> Result<Grpc<Channel>, Status> {
+    let mut client = Grpc::new(channel).max_decoding_message_size(max_response);
+    let not_ready = |error| Status::unknown(format!("Service was not ready: {error}"));
+    client.ready().await.map_err(not_ready)?;
+    Ok(client)
 }
 
-impl Transport {
-    pub fn new(channel: Channel) -> Self {
-        Self {
-            grpc: Grpc::new(channel),
-            timeout: None,
-        }
-    }
-
-    #[must_use]
-    pub fn max_decoding_message_size(self, limit: usize) -> Self {
-        Self {
-            grpc: self.grpc.max_decoding_message_size(limit),
-            ..self
-        }
-    }
-
-    #[must_use]
-    pub fn max_encoding_message_size(self, limit: usize) -> Self {
-        Self {
-            grpc: self.grpc.max_encoding_message_size(limit),
-            ..self
-        }
-    }
-
-    /// Limits the duration of each unary call.
-    #[must_use]
-    pub fn timeout(self, timeout: Duration) -> Self {
-        Self {
-            timeout: Some(timeout),
-            ..self
-        }
-    }
-
-    /// Waits until the channel can take a call.
-    pub async fn ready(&mut self) -> Result<&mut Grpc<Channel>, Status> {
-        let not_ready = |error| Status::unknown(format!("Service was not ready: {error}"));
-        self.grpc.ready().await.map_err(not_ready)?;
-        Ok(&mut self.grpc)
-    }
-
-    pub(crate) fn unary<T>(&self, path: &'static str, request: Request<impl Message>) -> Reply<T> {
-        let (metadata, extensions, message) = request.into_parts();
-        let request = Request::from_parts(metadata, extensions, encode(&message));
-        Reply(self.clone().send(path, request), PhantomData)
-    }
-
-    /// Calls a unary method with an encoded request, and returns the encoded response.
-    pub async fn call(
-        self,
-        path: &'static str,
-        request: impl tonic::IntoRequest<Bytes>,
-    ) -> Result<Response<Bytes>, Status> {
-        self.send(path, request.into_request()).await
-    }
-
-    fn send(mut self, path: &'static str, mut request: Request<Bytes>) -> RawReply {
-        if let Some(timeout) = self.timeout {
-            request.set_timeout(timeout);
-        }
-        let path = PathAndQuery::from_static(path);
-        Box::pin(async move { self.ready().await?.unary(request, path, RawCodec).await })
-    }
+/// Calls a unary method with an encoded request, and returns the encoded response.
+pub fn call(
+    channel: Channel,
+    max_response: usize,
+    path: &'static str,
+    request: Request<Bytes>,
+) -> BoxFuture<Response<Bytes>, Status> {
+    let path = PathAndQuery::from_static(path);
+    Box::pin(async move {
+        let mut client = client(channel, max_response).await?;
+        client.unary(request, path, RawCodec).await
+    })
 }
 
 /// The metadata key of the ID under which servers and agents log a request.
 pub const REQUEST_ID: &str = "roadstead-request-id";
-
-type RawReply = Pin<Box<dyn Future<Output = Result<Response<Bytes>, Status>> + Send>>;
-
-/// The future of a unary call.
-#[must_use = "the request is sent only when the reply is awaited"]
-pub struct Reply<T>(RawReply, PhantomData<fn() -> T>);
-
-impl<T: Message + Default> Future for Reply<T> {
-    type Output = Result<Response<T>, Status>;
-
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        let (metadata, message, extensions) = ready!(self.0.as_mut().poll(context))?.into_parts();
-        Poll::Ready(Ok(Response::from_parts(
-            metadata,
-            decode(&message)?,
-            extensions,
-        )))
-    }
-}
 
 /// A call as a server receives it.
 pub struct Incoming {

@@ -17,6 +17,7 @@ const ENCODING_LIMIT: usize = 50;
 /// Responds with the digest, followed by the request's `suffix` header.
 struct Echo;
 
+#[tonic::async_trait]
 impl Blobs for Echo {
     type ReadBlobStream = Messages<BlobChunk>;
 

@@ -21,7 +21,9 @@ use roadstead_client::proto::elb::elb_client::ElbClient;
 use roadstead_client::proto::secretsmanager::secrets_manager_client::SecretsManagerClient;
 use roadstead_client::proto::ssm::ssm_client::SsmClient;
 use roadstead_client::{ControlPlane, Credentials, Endpoint};
-use tonic::Status;
+use tonic::service::interceptor::InterceptedService;
+use tonic::transport::Channel;
+use tonic::{Request, Status};
 
 use crate::eventually;
 
@@ -29,6 +31,9 @@ const CALL_DEADLINE: Duration = Duration::from_secs(10);
 const ROLLOUT_DEADLINE: Duration = Duration::from_secs(90);
 /// The maximum number of tasks per DescribeTasks call.
 const MAX_TASKS_PER_DESCRIBE: usize = 100;
+
+/// A channel on which each call waits at most `CALL_DEADLINE` for the start of its response.
+pub type TimedChannel = InterceptedService<Channel, fn(Request<()>) -> Result<Request<()>, Status>>;
 
 /// A client of the control plane's API.
 #[derive(Debug, Clone)]
@@ -137,52 +142,60 @@ impl Client {
         }
     }
 
+    async fn channel(&self) -> anyhow::Result<TimedChannel> {
+        let channel = self.control_plane.connect().await?;
+        Ok(TimedChannel::new(channel, |mut request: Request<()>| {
+            request.set_timeout(CALL_DEADLINE);
+            Ok(request)
+        }))
+    }
+
     /// Returns an ECS client, for operations that have no helper here.
     ///
     /// # Errors
     /// Fails when the server cannot be reached.
-    pub async fn ecs(&self) -> anyhow::Result<EcsClient> {
-        Ok(EcsClient::new(self.control_plane.connect().await?).timeout(CALL_DEADLINE))
+    pub async fn ecs(&self) -> anyhow::Result<EcsClient<TimedChannel>> {
+        Ok(EcsClient::new(self.channel().await?))
     }
 
     /// Returns a Certificate Manager client.
     ///
     /// # Errors
     /// Fails when the server cannot be reached.
-    pub async fn acm(&self) -> anyhow::Result<AcmClient> {
-        Ok(AcmClient::new(self.control_plane.connect().await?).timeout(CALL_DEADLINE))
+    pub async fn acm(&self) -> anyhow::Result<AcmClient<TimedChannel>> {
+        Ok(AcmClient::new(self.channel().await?))
     }
 
     /// Returns a Secrets Manager client.
     ///
     /// # Errors
     /// Fails when the server cannot be reached.
-    pub async fn secrets_manager(&self) -> anyhow::Result<SecretsManagerClient> {
-        Ok(SecretsManagerClient::new(self.control_plane.connect().await?).timeout(CALL_DEADLINE))
+    pub async fn secrets_manager(&self) -> anyhow::Result<SecretsManagerClient<TimedChannel>> {
+        Ok(SecretsManagerClient::new(self.channel().await?))
     }
 
     /// Returns a Systems Manager Parameter Store client.
     ///
     /// # Errors
     /// Fails when the server cannot be reached.
-    pub async fn ssm(&self) -> anyhow::Result<SsmClient> {
-        Ok(SsmClient::new(self.control_plane.connect().await?).timeout(CALL_DEADLINE))
+    pub async fn ssm(&self) -> anyhow::Result<SsmClient<TimedChannel>> {
+        Ok(SsmClient::new(self.channel().await?))
     }
 
     /// Returns an Elastic Load Balancing client.
     ///
     /// # Errors
     /// Fails when the server cannot be reached.
-    pub async fn elb(&self) -> anyhow::Result<ElbClient> {
-        Ok(ElbClient::new(self.control_plane.connect().await?).timeout(CALL_DEADLINE))
+    pub async fn elb(&self) -> anyhow::Result<ElbClient<TimedChannel>> {
+        Ok(ElbClient::new(self.channel().await?))
     }
 
     /// Returns a console API client.
     ///
     /// # Errors
     /// Fails when the server cannot be reached.
-    pub async fn console(&self) -> anyhow::Result<ConsoleClient> {
-        Ok(ConsoleClient::new(self.control_plane.connect().await?).timeout(CALL_DEADLINE))
+    pub async fn console(&self) -> anyhow::Result<ConsoleClient<TimedChannel>> {
+        Ok(ConsoleClient::new(self.channel().await?))
     }
 
     /// Registers a task definition revision and returns its ARN.

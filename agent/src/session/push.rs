@@ -9,6 +9,7 @@ use roadstead_client::with_causes;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_stream::wrappers::ReceiverStream;
+use tonic::transport::Channel;
 use tracing::debug;
 
 use crate::logs::{Line, Reader, blocking};
@@ -25,7 +26,7 @@ const SETTLED: Duration = Duration::from_secs(1);
 /// One request for a log.
 #[derive(Debug)]
 pub(super) struct Push {
-    pub(super) client: AgentSessionClient,
+    pub(super) client: AgentSessionClient<Channel>,
     pub(super) records: Records,
     pub(super) report: watch::Receiver<TaskReport>,
     pub(super) request: OpenLogs,
@@ -75,7 +76,7 @@ impl Push {
 
 /// Streams the output of `produce` until either side finishes.
 async fn push<F>(
-    mut client: AgentSessionClient,
+    mut client: AgentSessionClient<Channel>,
     request: OpenLogs,
     produce: impl FnOnce(mpsc::Sender<LogPush>) -> F,
 ) where

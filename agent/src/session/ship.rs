@@ -15,6 +15,7 @@ use roadstead_client::{Backoff, tick, with_causes};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout, timeout_at};
 use tonic::Status;
+use tonic::transport::Channel;
 use tracing::{debug, warn};
 
 use crate::logs::activity::Activity;
@@ -39,7 +40,7 @@ struct Batch {
 
 /// Sends new lines every second, without a pause while there is a backlog, and at once when `flush` changes.
 pub(super) async fn run(
-    mut client: AgentSessionClient,
+    mut client: AgentSessionClient<Channel>,
     records: Records,
     container_instance_id: String,
     forwarding: Arc<Forwarding>,

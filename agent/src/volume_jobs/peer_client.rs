@@ -13,6 +13,7 @@ use roadstead_client::proto::agent::{
 };
 use roadstead_client::{Backoff, with_causes};
 use roadstead_snapshots::{Backend, Batch, FileKind, Id, RepositoryFile, Sink};
+use tonic::transport::Channel;
 
 use super::MAX_MESSAGE_BYTES;
 use super::job::Job;
@@ -28,7 +29,7 @@ const PULL_TIMEOUT: Duration = Duration::from_hours(1);
 #[derive(Clone)]
 pub(super) struct Peer {
     job: Arc<Job>,
-    client: VolumePeerClient,
+    client: VolumePeerClient<Channel>,
     name: String,
     token: String,
     part: usize,

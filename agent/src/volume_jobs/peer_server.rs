@@ -196,6 +196,7 @@ impl Grant {
     }
 }
 
+#[tonic::async_trait]
 impl VolumePeer for PeerServer {
     async fn transfer(
         &self,

@@ -162,6 +162,7 @@ impl Log {
 
 struct Service(Arc<ControlPlane>);
 
+#[tonic::async_trait]
 impl AgentSession for Service {
     type SessionStream = ReceiverStream<Result<AgentInstruction, Status>>;
     type JoinStreamStream = ReceiverStream<Result<ToAgent, Status>>;

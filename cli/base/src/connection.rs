@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use roadstead_client::ControlPlane;
 use roadstead_client::proto::console::console_client::ConsoleClient;
-use roadstead_client::proto::rpc::{self, Message, Transport, Unary};
+use roadstead_client::proto::rpc::{self, Message, Unary};
 use serde::Serialize;
 use tonic::codegen::Bytes;
 use tonic::metadata::MetadataValue;
@@ -97,8 +97,7 @@ impl Connection {
         let method = path.rsplit('/').next().unwrap_or_default();
         tracing::debug!(request_id = %*REQUEST_ID, method, "calling the control plane");
         self.retry(CallKind::from_method(method), async |channel| {
-            let transport = Transport::new(channel).max_decoding_message_size(MAX_BYTES);
-            transport.call(path, with_request_id(request.clone())).await
+            rpc::call(channel, MAX_BYTES, path, with_request_id(request.clone())).await
         })
         .await
     }
@@ -106,7 +105,7 @@ impl Connection {
     /// Opens one of the console service's streams.
     pub async fn console<T>(
         &self,
-        open: impl AsyncFn(ConsoleClient) -> Result<Response<T>, Status>,
+        open: impl AsyncFn(ConsoleClient<Channel>) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
         self.with_channel(async |channel| {
             open(ConsoleClient::new(channel).max_decoding_message_size(MAX_BYTES)).await

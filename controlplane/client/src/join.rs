@@ -98,7 +98,7 @@ pub async fn join(
     token: &Token,
     applicant: Applicant,
 ) -> Result<Joined, JoinError> {
-    let call = async |mut client: JoinClient, signing_request| {
+    let call = async |mut client: JoinClient<Channel>, signing_request| {
         client.join(applicant.request(token, signing_request)).await
     };
     exchange(endpoint, token.authority_digest, call).await
@@ -113,7 +113,7 @@ pub async fn join_ec2(
     authority_digest: [u8; 32],
     request: JoinEc2Request,
 ) -> Result<Joined, JoinError> {
-    let call = async |mut client: JoinClient, certificate_signing_request| {
+    let call = async |mut client: JoinClient<Channel>, certificate_signing_request| {
         client
             .join_ec2(JoinEc2Request {
                 certificate_signing_request,
@@ -128,7 +128,10 @@ pub async fn join_ec2(
 async fn exchange(
     endpoint: &Endpoint,
     authority_digest: [u8; 32],
-    call: impl AsyncFnOnce(JoinClient, Vec<u8>) -> Result<tonic::Response<JoinResponse>, Status>,
+    call: impl AsyncFnOnce(
+        JoinClient<Channel>,
+        Vec<u8>,
+    ) -> Result<tonic::Response<JoinResponse>, Status>,
 ) -> Result<Joined, JoinError> {
     let key = crate::crypto::generate_key()?;
     let request = rcgen::CertificateParams::default().serialize_request(&key)?;

@@ -132,6 +132,7 @@ impl Hosts {
     }
 }
 
+#[tonic::async_trait]
 impl maintenance_server::Maintenance for Hosts {
     type AttendStream = BoxStream<'static, Result<Order, Status>>;
 

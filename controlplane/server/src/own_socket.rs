@@ -6,9 +6,10 @@ use std::path::Path;
 use roadstead_client::Endpoint;
 use roadstead_proto::console::console_client::ConsoleClient;
 use tonic::Status;
+use tonic::transport::Channel;
 
 /// Opens a new connection, so that a slow reader does not block others.
-pub(crate) async fn console(socket: &Path) -> Result<ConsoleClient, Status> {
+pub(crate) async fn console(socket: &Path) -> Result<ConsoleClient<Channel>, Status> {
     let channel = Endpoint::Unix(socket.to_owned()).connect(None).await;
     channel
         .map(ConsoleClient::new)

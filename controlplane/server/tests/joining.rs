@@ -85,7 +85,7 @@ impl Server {
         server
     }
 
-    async fn membership(&self) -> MembershipClient {
+    async fn membership(&self) -> MembershipClient<Channel> {
         MembershipClient::new(self.local.connect().await.unwrap())
     }
 

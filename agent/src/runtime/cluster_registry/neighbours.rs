@@ -144,6 +144,7 @@ async fn follow((copy, offset): Position) -> Result<Option<(Vec<u8>, Position)>,
     Ok(Some(read?))
 }
 
+#[tonic::async_trait]
 impl Blobs for Neighbours {
     type ReadBlobStream = BoxStream<'static, Result<BlobChunk, Status>>;
 

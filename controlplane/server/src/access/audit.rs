@@ -26,6 +26,7 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
+use tonic::transport::Channel;
 use tracing::{debug, warn};
 
 use crate::actions::trail::Changes;
@@ -290,7 +291,7 @@ impl Audit {
         members.filter(|member| member.id != self.node.id())
     }
 
-    fn client(&self, member: &Member) -> Result<AuditCopiesClient, Status> {
+    fn client(&self, member: &Member) -> Result<AuditCopiesClient<Channel>, Status> {
         let endpoint = member
             .endpoint
             .parse()

@@ -15,6 +15,7 @@ use roadstead_proto::raft::{Payload, ProgressRequest};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout};
+use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
 use super::{ContainerLogs, unusable};
@@ -30,7 +31,7 @@ const PING_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Default)]
 pub(super) struct Peers {
-    clients: Mutex<BTreeMap<Endpoint, RaftClient>>,
+    clients: Mutex<BTreeMap<Endpoint, RaftClient<Channel>>>,
     silent_until: Mutex<BTreeMap<Endpoint, Instant>>,
 }
 
@@ -214,7 +215,7 @@ impl ContainerLogs {
     pub(super) async fn call<T, F: Future<Output = Result<Response<T>, Status>>>(
         &self,
         member: &Endpoint,
-        call: impl FnOnce(RaftClient) -> F,
+        call: impl FnOnce(RaftClient<Channel>) -> F,
     ) -> Result<T, Status> {
         let response = timeout(TIMEOUT, async {
             call(Box::pin(self.client(member)).await?).await
@@ -242,7 +243,7 @@ impl ContainerLogs {
         response.map(Response::into_inner)
     }
 
-    async fn client(&self, member: &Endpoint) -> Result<RaftClient, Status> {
+    async fn client(&self, member: &Endpoint) -> Result<RaftClient<Channel>, Status> {
         if let Some(client) = self.peers.clients.lock().get(member) {
             return Ok(client.clone());
         }

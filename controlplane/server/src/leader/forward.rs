@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use http::uri::PathAndQuery;
-use roadstead_proto::rpc::{Incoming, Messages, RawCodec, Transport};
+use roadstead_proto::rpc::{self, Incoming, Messages, RawCodec};
 use tokio_stream::StreamExt as _;
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::transport::Channel;
@@ -49,13 +49,9 @@ pub(crate) async fn call(
     if let Ok(peer) = peer.parse() {
         request.metadata_mut().insert(CALLER, peer);
     }
-    let mut leader = Transport::new(leader).max_decoding_message_size(MAX_RESPONSE);
+    let mut leader = rpc::client(leader, MAX_RESPONSE).await?;
     let path = PathAndQuery::from_static(path);
-    let response = leader
-        .ready()
-        .await?
-        .streaming(request, path, RawCodec)
-        .await?;
+    let response = leader.streaming(request, path, RawCodec).await?;
     Ok(Box::pin(response.into_inner()))
 }
 

@@ -138,7 +138,7 @@ impl Metrics {
             .collect())
     }
 
-    async fn client(&self, member: &Endpoint) -> Result<MetricCopiesClient, Status> {
+    async fn client(&self, member: &Endpoint) -> Result<MetricCopiesClient<Channel>, Status> {
         if let Some(channel) = self.copies.channels.lock().get(member) {
             return Ok(MetricCopiesClient::new(channel.clone()));
         }
@@ -151,6 +151,7 @@ impl Metrics {
     }
 }
 
+#[tonic::async_trait]
 impl MetricCopies for Metrics {
     async fn copy_metrics(
         &self,

@@ -95,7 +95,7 @@ impl Peers {
         Ok(channel)
     }
 
-    pub(super) fn client(&self, endpoint: &Endpoint) -> Result<RaftClient, ReachError> {
+    pub(super) fn client(&self, endpoint: &Endpoint) -> Result<RaftClient<Channel>, ReachError> {
         Ok(RaftClient::new(self.channel(endpoint)?)
             .max_decoding_message_size(MAX_MESSAGE)
             .max_encoding_message_size(MAX_MESSAGE))
@@ -130,7 +130,7 @@ impl Peers {
         &self,
         id: MemberId,
         endpoint: &Endpoint,
-    ) -> Result<RaftClient, PeerError> {
+    ) -> Result<RaftClient<Channel>, PeerError> {
         let is_supported = self.supported.lock().contains(&id);
         if !is_supported && Box::pin(self.progress(id, endpoint)).await?.format < MIN_RUNNING_FORMAT
         {
@@ -145,7 +145,10 @@ impl Peers {
 
 impl Node {
     /// Returns a client of another server.
-    pub(crate) fn client(&self, endpoint: &Endpoint) -> Result<RaftClient, super::RaftError> {
+    pub(crate) fn client(
+        &self,
+        endpoint: &Endpoint,
+    ) -> Result<RaftClient<Channel>, super::RaftError> {
         self.peers.client(endpoint).map_err(unreachable(endpoint))
     }
 
@@ -238,7 +241,7 @@ pub(super) enum PeerError {
 type RpcResult<T, E> = Result<T, RPCError<MemberId, BasicNode, E>>;
 
 impl Peer {
-    async fn client(&self) -> Result<RaftClient, PeerError> {
+    async fn client(&self) -> Result<RaftClient<Channel>, PeerError> {
         let endpoint = self.endpoint.as_ref().map_err(Clone::clone)?;
         self.peers.consensus_client(self.target, endpoint).await
     }
@@ -254,7 +257,7 @@ impl Peer {
         Q: Serialize,
         T: DeserializeOwned,
         E: DeserializeOwned + std::error::Error,
-        F: AsyncFnOnce(RaftClient, Request<Payload>) -> Result<Response<Payload>, Status>,
+        F: AsyncFnOnce(RaftClient<Channel>, Request<Payload>) -> Result<Response<Payload>, Status>,
     {
         self.hearing.asks(Instant::now());
         let asked = async {

@@ -17,6 +17,7 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tonic::Request;
 use tonic::metadata::MetadataValue;
+use tonic::transport::Channel;
 
 use super::consistency::Consistency;
 use super::election::{Elections, quorum_silence};
@@ -298,7 +299,7 @@ impl Node {
         }
     }
 
-    pub(super) fn leader_client(&self, leader: &Leader) -> Result<RaftClient, RaftError> {
+    pub(super) fn leader_client(&self, leader: &Leader) -> Result<RaftClient<Channel>, RaftError> {
         // A clone of a follower remembers the leader, and must not write in the follower's name.
         let endpoint = leader.endpoint().filter(|_| self.startup.is_reached());
         self.client(&endpoint.ok_or(RaftError::NoLeader)?)

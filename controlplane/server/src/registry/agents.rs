@@ -191,6 +191,7 @@ fn host(instance: &ContainerInstance) -> Host {
     }
 }
 
+#[tonic::async_trait]
 impl ImageSources for AgentRegistryService {
     type LocateBlobStream = BoxStream<'static, Result<BlobSource, Status>>;
 
@@ -327,6 +328,7 @@ impl ImageSources for AgentRegistryService {
     }
 }
 
+#[tonic::async_trait]
 impl Blobs for AgentRegistryService {
     type ReadBlobStream = BoxStream<'static, Result<BlobChunk, Status>>;
 

@@ -197,7 +197,7 @@ impl Registry {
             })
     }
 
-    async fn peer(&self, id: u64) -> Result<BlobCopiesClient, Status> {
+    async fn peer(&self, id: u64) -> Result<BlobCopiesClient<Channel>, Status> {
         if let Some(channel) = self.peers.channels.lock().get(&id) {
             return Ok(BlobCopiesClient::new(channel.clone()));
         }
@@ -240,6 +240,7 @@ async fn within<T>(
 #[derive(Debug)]
 pub(crate) struct PeerRegistryService(pub(crate) Arc<Registry>);
 
+#[tonic::async_trait]
 impl BlobCopies for PeerRegistryService {
     type ReadCopyStream = BoxStream<'static, Result<CopyChunk, Status>>;
 

@@ -285,6 +285,7 @@ impl<L: Log> Agents<L> {
     }
 }
 
+#[tonic::async_trait]
 impl AgentSession for Agents {
     type SessionStream = Pin<Box<dyn Stream<Item = Result<AgentInstruction, Status>> + Send>>;
     type JoinStreamStream = Half<ToAgent>;

@@ -120,6 +120,7 @@ impl<L: Log> LoadBalancers<L> {
     }
 }
 
+#[tonic::async_trait]
 impl LoadBalancerSession for LoadBalancers {
     type SessionStream = Pin<Box<dyn Stream<Item = Result<Table, Status>> + Send>>;
 

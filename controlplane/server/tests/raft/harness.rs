@@ -101,7 +101,7 @@ impl Server {
         self.start();
     }
 
-    pub(crate) async fn client(&self) -> EcsClient {
+    pub(crate) async fn client(&self) -> EcsClient<Channel> {
         EcsClient::new(self.channel().await)
     }
 

@@ -23,44 +23,40 @@ struct OldServer {
     consensus_calls: AtomicUsize,
 }
 
+/// Implements `Raft` so that the listed methods fail, and add their number to `consensus_calls`.
 macro_rules! failing {
-    ($count:literal; $($method:ident($request:ident) -> $response:ident,)+) => {$(
-        async fn $method(&self, _: Request<raft::$request>) -> Result<Response<raft::$response>, Status> {
-            self.consensus_calls.fetch_add($count, Ordering::Relaxed);
-            Err(Status::unavailable("this is a stand-in"))
+    ($($method:ident($request:ident) -> $response:ident: $count:literal,)+) => {
+        #[tonic::async_trait]
+        impl Raft for OldServer {
+            async fn progress(&self, _: Request<ProgressRequest>) -> Result<Response<ProgressResponse>, Status> {
+                Ok(Response::new(ProgressResponse {
+                    format: MIN_RUNNING_FORMAT - 1,
+                    ..ProgressResponse::default()
+                }))
+            }
+
+            $(async fn $method(&self, _: Request<raft::$request>) -> Result<Response<raft::$response>, Status> {
+                self.consensus_calls.fetch_add($count, Ordering::Relaxed);
+                Err(Status::unavailable("this is a stand-in"))
+            })+
         }
-    )+};
+    };
 }
 
-impl Raft for OldServer {
-    async fn progress(
-        &self,
-        _: Request<ProgressRequest>,
-    ) -> Result<Response<ProgressResponse>, Status> {
-        Ok(Response::new(ProgressResponse {
-            format: MIN_RUNNING_FORMAT - 1,
-            ..ProgressResponse::default()
-        }))
-    }
-
-    failing! { 1;
-        append(Payload) -> Payload,
-        vote(Payload) -> Payload,
-        pre_vote(Payload) -> Payload,
-        install_snapshot(Payload) -> Payload,
-    }
-
-    failing! { 0;
-        propose(Payload) -> Payload,
-        read_index(ReadIndexRequest) -> ReadIndexResponse,
-        add_member(AddMemberRequest) -> AddMemberResponse,
-        keep_sealing_key(KeepSealingKeyRequest) -> KeepSealingKeyResponse,
-        get_sealing_key(GetSealingKeyRequest) -> GetSealingKeyResponse,
-        copy_logs(CopyLogsRequest) -> CopyLogsResponse,
-        read_log(ReadLogRequest) -> ReadLogResponse,
-        list_logs(ListLogsRequest) -> ListLogsResponse,
-        inspect_logs(Payload) -> Payload,
-    }
+failing! {
+    append(Payload) -> Payload: 1,
+    vote(Payload) -> Payload: 1,
+    pre_vote(Payload) -> Payload: 1,
+    install_snapshot(Payload) -> Payload: 1,
+    propose(Payload) -> Payload: 0,
+    read_index(ReadIndexRequest) -> ReadIndexResponse: 0,
+    add_member(AddMemberRequest) -> AddMemberResponse: 0,
+    keep_sealing_key(KeepSealingKeyRequest) -> KeepSealingKeyResponse: 0,
+    get_sealing_key(GetSealingKeyRequest) -> GetSealingKeyResponse: 0,
+    copy_logs(CopyLogsRequest) -> CopyLogsResponse: 0,
+    read_log(ReadLogRequest) -> ReadLogResponse: 0,
+    list_logs(ListLogsRequest) -> ListLogsResponse: 0,
+    inspect_logs(Payload) -> Payload: 0,
 }
 
 /// Returns three stopped members, and an old server that listens at the address of the third.

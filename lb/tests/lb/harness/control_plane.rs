@@ -28,6 +28,7 @@ struct Session {
     reports: watch::Sender<NodeReport>,
 }
 
+#[tonic::async_trait]
 impl LoadBalancerSession for Session {
     type SessionStream = Pin<Box<dyn Stream<Item = Result<Table, Status>> + Send>>;
 

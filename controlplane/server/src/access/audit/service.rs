@@ -55,6 +55,7 @@ impl Audit {
     }
 }
 
+#[tonic::async_trait]
 impl audit_copies_server::AuditCopies for Audit {
     async fn copy_audit(
         &self,

@@ -59,6 +59,7 @@ impl Join {
     }
 }
 
+#[tonic::async_trait]
 impl join_server::Join for Join {
     async fn join(&self, request: Request<JoinRequest>) -> Result<Response<JoinResponse>, Status> {
         let (_place, from) = (self.place()?, request.remote_addr());

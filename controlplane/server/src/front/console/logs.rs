@@ -13,6 +13,7 @@ use serde_json::json;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
+use tonic::transport::Channel;
 use tonic::{Code, Status};
 
 use super::tab_call::{ConsoleCall, Outcome};
@@ -120,7 +121,7 @@ async fn follow_new_streams(asked: &ConsoleCall, entries: mpsc::Sender<Entry>) -
 
 /// Reads a log to its end, resuming at the same position after an outage of its host or the leader.
 async fn read_on(
-    mut client: ConsoleClient,
+    mut client: ConsoleClient<Channel>,
     mut request: TaskLogsRequest,
     entries: mpsc::Sender<Entry>,
 ) {

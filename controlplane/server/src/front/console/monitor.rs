@@ -13,6 +13,7 @@ use serde::Serialize;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
+use tonic::transport::Channel;
 
 use crate::api::Api;
 use crate::api::roadstead::problems;
@@ -60,7 +61,7 @@ impl Monitor {
     }
 
     /// Connects to the gRPC API that `ctl` uses.
-    pub(super) async fn client(&self) -> Result<ConsoleClient, Status> {
+    pub(super) async fn client(&self) -> Result<ConsoleClient<Channel>, Status> {
         crate::own_socket::console(&self.socket).await
     }
 

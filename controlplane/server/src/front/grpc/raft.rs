@@ -26,6 +26,7 @@ pub(crate) struct RaftService {
     pub(crate) logs: Arc<ContainerLogs>,
 }
 
+#[tonic::async_trait]
 impl Raft for RaftService {
     async fn append(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
         self.node.serve_append(request).await
