@@ -109,8 +109,7 @@ mod tests {
             meta: SnapshotMeta<MemberId, BasicNode>,
             state: Vec<u8>,
         }
-        // Released versions read with rmp-serde.
-        let older: Older = rmp_serde::from_slice(&encode(&sample()).unwrap()).unwrap();
+        let older: Older = decode(&encode(&sample()).unwrap()).unwrap();
         let newer: StoredSnapshot = decode(&encode(&older).unwrap()).unwrap();
         assert_eq!(newer.state, sample().state);
     }

@@ -39,7 +39,11 @@ impl Encoding {
     /// Returns the value at the start of `input`, and its length.
     fn decode(self, input: &[u8]) -> Option<(Sealed, usize)> {
         match self {
-            Self::MessagePack => msgpack::decode_prefix(input).ok(),
+            Self::MessagePack => {
+                let mut rest = input;
+                let value = rmp_serde::from_read(&mut rest).ok()?;
+                Some((value, input.len() - rest.len()))
+            }
             Self::Json => {
                 let mut values = serde_json::Deserializer::from_slice(input).into_iter::<Sealed>();
                 let value = values.next()?.ok()?;
