@@ -16,6 +16,7 @@ use roadstead_client::proto::console::{ContainerUsage, InstanceUsage};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
+use tonic::transport::Channel;
 use tracing::debug;
 
 use crate::config::Config;
@@ -34,7 +35,7 @@ const BYTES_PER_SECTOR: u64 = 512;
 #[derive(Debug)]
 pub(crate) struct PendingUsageRequest {
     pub(crate) request: SampleUsage,
-    pub(crate) client: AgentSessionClient,
+    pub(crate) client: AgentSessionClient<Channel>,
 }
 
 /// Handles usage requests sequentially until `stop` is cancelled.
