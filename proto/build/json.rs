@@ -1,6 +1,7 @@
 //! Gives the public messages the JSON form that the AWS CLI prints: camelCase for ECS, PascalCase for the other services, and no key
-//! for an absent field. `src/json.rs` has the code that all messages share.
+//! for an absent field. A missing field is read as its default value, and an unknown or repeated field is an error.
 
+use prost_build::Config;
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorSet};
 
@@ -54,15 +55,12 @@ const RENAMED_IN_PASCAL_CASE: [(&str, &str); 2] = [("arn", "ARN"), ("dns_name", 
 const DOCUMENT: &str = "hook_details";
 
 /// A wrapper message that is serialized as a bare list.
-const LIST: &str = "roadstead.secretsmanager.v1.VersionStages";
+const LIST: &str = ".roadstead.secretsmanager.v1.VersionStages";
 
 /// A console message that contains messages without a JSON form. `ctl` formats it itself.
-const INTERNAL: &str = "roadstead.console.v1.DescribeTrafficResponse";
+const INTERNAL: &str = ".roadstead.console.v1.DescribeTrafficResponse";
 
-/// Field names that prost writes as raw identifiers.
-const KEYWORDS: [&str; 9] = [
-    "do", "else", "for", "in", "match", "move", "ref", "type", "where",
-];
+const DERIVE: &str = "#[derive(serde::Serialize, serde::Deserialize)]";
 
 #[derive(Clone, Copy, PartialEq)]
 enum Case {
@@ -83,28 +81,21 @@ fn case_of(package: &str) -> Option<Case> {
     }
 }
 
-fn rust_type(package: &str, message: &str) -> String {
-    let module = package.split('.').nth(1).unwrap_or_default();
-    format!("crate::{module}::{message}")
-}
-
-/// Returns `Serialize` and `Deserialize` for each message that has a JSON form.
-pub(crate) fn implementations(files: &FileDescriptorSet) -> String {
-    let mut code = String::new();
+/// Derives `Serialize` and `Deserialize` for each message that has a JSON form.
+pub(crate) fn derive(config: &mut Config, files: &FileDescriptorSet) {
     for file in &files.file {
         let Some(case) = case_of(file.package()) else {
             continue;
         };
         for message in &file.message_type {
-            let target = rust_type(file.package(), message.name());
-            code += &match format!("{}.{}", file.package(), message.name()).as_str() {
-                INTERNAL => continue,
-                LIST => as_list(&target, message.field[0].name()),
-                _ => as_object(&target, message, case),
-            };
+            let path = format!(".{}.{}", file.package(), message.name());
+            if path == LIST {
+                config.type_attribute(path, format!("{DERIVE} #[serde(transparent)]"));
+            } else if path != INTERNAL {
+                derive_object(config, &path, message, case);
+            }
         }
     }
-    code
 }
 
 /// Returns the body of `request_as_json`: an arm for each method whose request has a JSON form.
@@ -121,107 +112,67 @@ pub(crate) fn requests(files: &FileDescriptorSet) -> String {
                     continue;
                 };
                 let path = format!("/{}.{}/{}", file.package(), service.name(), method.name());
-                let request = rust_type(package, message);
-                arms += &format!("{path:?} => as_json::<{request}>(message),\n");
+                let module = package.split('.').nth(1).unwrap_or_default();
+                arms += &format!("{path:?} => as_json::<crate::{module}::{message}>(message),\n");
             }
         }
     }
     format!("match path {{\n{arms}_ => None,\n}}")
 }
 
-fn as_list(target: &str, field: &str) -> String {
-    let serialize = format!("self.{field}.serialize(serializer)");
-    let deserialize = format!("Ok(Self {{ {field}: Deserialize::deserialize(deserializer)? }})");
-    serde_traits(target, &serialize, &deserialize)
-}
+fn derive_object(config: &mut Config, path: &str, message: &DescriptorProto, case: Case) {
+    let rename_all = match case {
+        Case::Camel => "camelCase",
+        Case::Pascal => "PascalCase",
+    };
+    let options = format!("rename_all = {rename_all:?}, default, deny_unknown_fields");
+    config.type_attribute(path, format!("{DERIVE} #[serde({options})]"));
 
-fn as_object(target: &str, message: &DescriptorProto, case: Case) -> String {
-    let name = message.name();
-    assert!(message.field.len() <= 128, "{name} has too many fields");
-    let (mut keys, mut writes, mut reads) = (Vec::new(), String::new(), String::new());
-    for (index, field) in message.field.iter().enumerate() {
-        let key = json_key(field.name(), case);
-        let raw = if KEYWORDS.contains(&field.name()) {
-            "r#"
-        } else {
-            ""
-        };
-        let place = format!("self.{raw}{}", field.name());
-        let (write, read) = if field.r#type() == Type::Bytes {
-            ("crate::blob::write".to_owned(), "crate::blob::read")
-        } else if field.name() == DOCUMENT {
-            ("crate::document::write".to_owned(), "crate::document::read")
-        } else {
-            let method = write_method(message, field, case);
-            (format!("Object::{method}"), "read")
-        };
-        writes += &format!("{write}(object, {key:?}, &{place});\n");
-        reads += &format!("{index} => {read}(map, &mut {place}),\n");
-        keys.push(key);
+    for field in &message.field {
+        let options = [
+            ("rename", irregular_key(field.name(), case)),
+            ("with", conversion(field)),
+            ("skip_serializing_if", omitted_if(message, field, case)),
+        ];
+        let attributes: String = options
+            .into_iter()
+            .filter_map(|(name, value)| Some(format!("#[serde({name} = {:?})]", value?)))
+            .collect();
+        config.field_attribute(format!("{path}.{}", field.name()), attributes);
     }
-    let serialize = format!(
-        "let mut written = Object::new(serializer);
-        let object = &mut written;
-        {writes} written.end()"
-    );
-    let traits = serde_traits(target, &serialize, "deserialize(deserializer)");
-    format!(
-        "{traits}
-        impl Message for {target} {{
-            const NAME: &'static str = {name:?};
-            const FIELDS: &'static [&'static str] = &{keys:?};
-            fn read_field<'de, A: MapAccess<'de>>(&mut self, index: usize, map: &mut A) -> Result<(), A::Error> {{
-                match index {{ {reads} _ => Ok(()) }}
-            }}
-        }}\n"
-    )
 }
 
-fn serde_traits(target: &str, serialize: &str, deserialize: &str) -> String {
-    format!(
-        "impl Serialize for {target} {{
-            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {{ {serialize} }}
-        }}
-        impl<'de> Deserialize<'de> for {target} {{
-            fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {{ {deserialize} }}
-        }}\n"
-    )
-}
-
-fn json_key(field: &str, case: Case) -> String {
-    let in_pascal_case = RENAMED_IN_PASCAL_CASE.iter();
+fn irregular_key(field: &str, case: Case) -> Option<&'static str> {
+    let in_pascal_case = RENAMED_IN_PASCAL_CASE.into_iter();
     let in_pascal_case = in_pascal_case.filter(|_| case == Case::Pascal);
-    let mut renamed = RENAMED.iter().chain(in_pascal_case);
-    if let Some((_, key)) = renamed.find(|(name, _)| *name == field) {
-        return (*key).to_owned();
-    }
-    let mut key = String::new();
-    for word in field.split('_') {
-        let start = key.len();
-        key += word;
-        if start > 0 || case == Case::Pascal {
-            key[start..=start].make_ascii_uppercase();
-        }
-    }
-    key
+    let mut renamed = RENAMED.into_iter().chain(in_pascal_case);
+    renamed.find_map(|(name, key)| (name == field).then_some(key))
 }
 
-/// Returns the method of `Object` that writes the field, which decides whether an empty value is left out.
-fn write_method(
+/// Returns the module that converts the field, if its JSON form differs from its Rust type.
+fn conversion(field: &FieldDescriptorProto) -> Option<&'static str> {
+    if field.r#type() == Type::Bytes {
+        return Some("crate::blob");
+    }
+    (field.name() == DOCUMENT).then_some("crate::document")
+}
+
+/// Returns the function that decides whether the field is left out, or `None` if it is always written.
+fn omitted_if(
     message: &DescriptorProto,
     field: &FieldDescriptorProto,
     case: Case,
-) -> &'static str {
+) -> Option<&'static str> {
     let qualified = format!("{}.{}", message.name(), field.name());
     let is_listed = |name: &&str| [field.name(), &qualified].contains(name);
     // Clients expect a response's lists to be present even when empty. Tags are included only on request.
     let is_asked_for = message.name().ends_with("Response") && field.name() != "tags";
     match field.label() {
-        Label::Repeated if is_asked_for && !is_map(message, field) => "always",
-        Label::Repeated if case == Case::Camel && ALWAYS_SENT.iter().any(is_listed) => "always",
-        Label::Repeated if is_map(message, field) => "map",
-        Label::Repeated => "list",
-        Label::Optional | Label::Required => "optional",
+        Label::Repeated if is_asked_for && !is_map(message, field) => None,
+        Label::Repeated if case == Case::Camel && ALWAYS_SENT.iter().any(is_listed) => None,
+        Label::Repeated if is_map(message, field) => Some("std::collections::BTreeMap::is_empty"),
+        Label::Repeated => Some("Vec::is_empty"),
+        Label::Optional | Label::Required => Some("Option::is_none"),
     }
 }
 

@@ -98,8 +98,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .skip_debug(SECRET)
         .service_generator(Box::new(services::Services));
     let files = config.load_fds(FILES, &["."])?;
+    json::derive(&mut config, &files);
+
     let out = PathBuf::from(std::env::var("OUT_DIR")?);
-    fs::write(out.join("json.rs"), json::implementations(&files))?;
     fs::write(out.join("requests.rs"), json::requests(&files))?;
     fs::write(out.join("descriptors.bin"), files.encode_to_vec())?;
     config.compile_fds(files)?;

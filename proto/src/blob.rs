@@ -2,20 +2,15 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde::Serializer;
-use serde::de::{Error as _, MapAccess};
+use serde::de::Error as _;
+use serde::{Deserialize as _, Deserializer, Serialize as _, Serializer};
 
-use crate::json::Object;
-
-pub(crate) fn write<S: Serializer>(object: &mut Object<S>, key: &str, field: &Option<Vec<u8>>) {
-    object.optional(key, &field.as_ref().map(|bytes| STANDARD.encode(bytes)));
+pub(crate) fn serialize<S: Serializer>(field: &Option<Vec<u8>>, to: S) -> Result<S::Ok, S::Error> {
+    let text = field.as_ref().map(|bytes| STANDARD.encode(bytes));
+    text.serialize(to)
 }
 
-pub(crate) fn read<'de, A: MapAccess<'de>>(
-    map: &mut A,
-    field: &mut Option<Vec<u8>>,
-) -> Result<(), A::Error> {
-    let text: String = map.next_value()?;
-    *field = Some(STANDARD.decode(text).map_err(A::Error::custom)?);
-    Ok(())
+pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Vec<u8>>, D::Error> {
+    let text = String::deserialize(from)?;
+    STANDARD.decode(text).map(Some).map_err(D::Error::custom)
 }

@@ -20,7 +20,6 @@ pub mod container_log;
 pub mod counters;
 mod desired_tasks;
 mod document;
-mod json;
 mod network_view;
 pub mod pull_failure;
 mod role_report;
