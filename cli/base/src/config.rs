@@ -11,6 +11,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use roadstead_client::durable;
+use roadstead_wire::text;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -70,7 +71,8 @@ pub enum ConfigError {
 /// # Errors
 /// Fails when the file cannot be read, or has a key that `T` does not know.
 pub fn read_file<T: DeserializeOwned>(path: &Path) -> Result<T, ConfigError> {
-    let text = std::fs::read_to_string(path).map_err(|cause| ConfigError::Read {
+    let text = std::fs::read(path).and_then(|bytes| text::decode(&bytes).map_err(io::Error::other));
+    let text = text.map_err(|cause| ConfigError::Read {
         path: path.to_owned(),
         cause,
     })?;
@@ -308,6 +310,15 @@ mod tests {
         };
         write_file(&path, &example).unwrap();
         assert_eq!(read_file::<Example>(&path).unwrap(), example);
+    }
+
+    #[test]
+    fn a_file_may_be_saved_as_utf_16() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("example.toml");
+        let units = "\u{feff}name = \"web\"\r\n".encode_utf16();
+        std::fs::write(&path, Vec::from_iter(units.flat_map(u16::to_le_bytes))).unwrap();
+        assert_eq!(read_file::<Example>(&path).unwrap().name.unwrap(), "web");
     }
 
     #[test]

@@ -1,10 +1,9 @@
 //! Reads command input from a file or standard input. Requests use the AWS CLI's `--cli-input-json` format.
 //!
-//! bytes → `text` → JSON or YAML → a request, parsed by `roadstead_wire`
+//! bytes → text → JSON or YAML → a request, parsed by `roadstead_wire`
 //!
 //! Parsing is strict: a field that is neither supported nor known to have no effect is rejected with its path.
 
-mod text;
 mod value;
 
 use std::fs::File;
@@ -12,7 +11,7 @@ use std::io::{self, Read};
 
 pub use roadstead_wire::json::Value;
 pub use roadstead_wire::request::Problem;
-use roadstead_wire::{json, request};
+use roadstead_wire::{json, request, text, yaml};
 use serde::de::DeserializeOwned;
 pub use value::{read_value, secret_argument};
 
@@ -119,7 +118,7 @@ pub fn read_text(file: &str) -> Result<String, InputError> {
 /// Fails if the file cannot be read, has more than `limit` bytes, or is not text.
 pub fn read_text_up_to(file: &str, limit: u64) -> Result<String, InputError> {
     let bytes = read_bytes(file, limit)?;
-    text::decode(bytes).map_err(|what| InputError::Text {
+    text::decode(&bytes).map_err(|what| InputError::Text {
         file: file.to_owned(),
         what,
     })

@@ -1,7 +1,5 @@
 //! Logic shared by all roles for joining a remote control plane.
 
-use std::fs::File;
-use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use roadstead_client::join::{self, Applicant, Joined, Token};
@@ -13,6 +11,7 @@ use tracing::warn;
 
 use crate::config::{self, ConfigError};
 use crate::error::Error;
+use crate::input;
 use crate::runtime;
 
 /// A token is about 100 bytes long.
@@ -106,13 +105,8 @@ fn read_token(path: &Path) -> Result<Token, Error> {
         value: name.clone(),
         cause,
     };
-    let mut text = String::new();
-    let read = if path == Path::new("-") {
-        io::stdin().take(MAX_TOKEN_BYTES).read_to_string(&mut text)
-    } else {
-        File::open(path).and_then(|file| file.take(MAX_TOKEN_BYTES).read_to_string(&mut text))
-    };
-    read.map_err(|cause| wrong(cause.into()))?;
+    let text =
+        input::read_text_up_to(&name, MAX_TOKEN_BYTES).map_err(|cause| wrong(cause.into()))?;
     let token: Result<Token, _> = text.trim().parse();
     Ok(token.map_err(|cause: join::TokenError| wrong(cause.into()))?)
 }

@@ -8,7 +8,7 @@
 //! output  confirm               text and JSON for the terminal; questions before destructive commands
 //! runtime  stop                 the async runtime; termination signals
 //! error  logging                errors, hints and exit codes; diagnostics on standard error
-//! config  input                 settings; input files in any common encoding
+//! config  input                 settings; input files
 //! checksum  spelling            SHA-256 of files; suggestions for misspelt names
 //! ```
 

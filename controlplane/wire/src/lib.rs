@@ -11,6 +11,7 @@
 //! defaults                      the values with which an unsupported field is accepted
 //! form  cbor  yaml              decode their formats into the values of `json`
 //! json  xml  encoding  shape    parsers and writers; the types of a request's fields
+//! text                          decodes users' text files
 //! fault  unsupported            errors; the reasons for rejecting a field or a service
 //! data_channel                  the terminal protocol of AWS's session manager plugin
 //! ```
@@ -34,6 +35,7 @@ mod route53;
 pub mod s3;
 pub mod shape;
 pub mod signature;
+pub mod text;
 mod unsupported;
 mod xml;
 pub mod yaml;

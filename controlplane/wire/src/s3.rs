@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 
 use crate::encoding::decoded;
 use crate::json::Value;
-use crate::{Fault, form, xml};
+use crate::{Fault, form, text, xml};
 
 pub(crate) const SCOPE: &str = "s3";
 
@@ -80,24 +80,17 @@ pub(crate) fn read(request: &Parts, body: &[u8]) -> Result<(&'static str, Value)
             body.to_vec()
         };
         fields.push(("Size", Value::Number(content.len().to_string())));
-        fields.extend(text(content).map(|text| ("Text", Value::Text(text))));
+        fields.extend(
+            text::decode(&content)
+                .ok()
+                .map(|text| ("Text", Value::Text(text))),
+        );
     }
 
     let fields = fields
         .into_iter()
         .map(|(name, value)| (name.to_owned(), value));
     Ok((target.operation, Value::Members(fields.collect())))
-}
-
-/// Decodes UTF-8, and UTF-16 with a byte order mark, as PowerShell writes it.
-fn text(content: Vec<u8>) -> Option<String> {
-    let unit = match content.as_slice() {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => return String::from_utf8(content).ok(),
-    };
-    let units = content.as_chunks().0.iter().copied().map(unit);
-    char::decode_utf16(units).collect::<Result<_, _>>().ok()
 }
 
 /// Undoes the `aws-chunked` encoding.
@@ -179,6 +172,5 @@ mod tests {
         let body = b"2\r\nab\r\n1\r\nc\r\n0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n";
         assert_eq!(join_chunks(body).unwrap(), b"abc");
         assert_eq!(join_chunks(b"ffffffffffffffff\r\nab"), None);
-        assert_eq!(text(vec![0xff, 0xfe, b'a', 0]).unwrap(), "\u{feff}a");
     }
 }

@@ -6,8 +6,8 @@ use std::os::fd::AsFd;
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::termios::{LocalFlags, SetArg, Termios, tcgetattr, tcsetattr};
+use roadstead_wire::text;
 
-use super::text::UTF_8;
 use super::{InputError, MAX_INPUT_BYTES, read_bytes};
 
 /// Linux's terminals discard the rest of a line after this many bytes.
@@ -49,11 +49,10 @@ pub fn secret_argument(name: &str, argument: String) -> Result<String, InputErro
 /// Removes the newline that `echo` and most other commands add to text, and the byte order mark that PowerShell adds. Returns a warning
 /// if the newline may have been part of the value.
 fn trim_piped(value: &mut Vec<u8>) -> Option<&'static str> {
-    let is_text = std::str::from_utf8(value).is_ok_and(|text| !text.contains('\0'));
-    if is_text && value.starts_with(UTF_8) {
-        value.drain(..UTF_8.len());
-    }
-    if !is_text || !value.ends_with(b"\n") {
+    // A binary key can start with the mark of UTF-16, so only UTF-8 counts as text.
+    std::str::from_utf8(value).ok()?;
+    *value = text::decode(value).ok()?.into_bytes();
+    if !value.ends_with(b"\n") {
         return None;
     }
     drop_line_end(value);
@@ -150,7 +149,7 @@ mod tests {
 
     #[test]
     fn piped_binary_data_is_unchanged() {
-        for given in [b"\xff\r\n", b"a\0\n"] {
+        for given in [&b"\xff\r\n"[..], b"a\0\n", b"\xff\xfea\0"] {
             let mut value = given.to_vec();
             assert_eq!(trim_piped(&mut value), None);
             assert_eq!(value, given);

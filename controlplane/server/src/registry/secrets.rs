@@ -37,16 +37,17 @@ impl Registry {
             .sealing
             .open(&sealing::secret(&secret.name, &version.id), &version.value)
             .await?;
-        serde_json::from_slice(value.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&value)).map_err(
-            |error| {
-                // The parser's message could quote the secret, so only report the position.
-                let (line, column) = (error.line(), error.column());
-                Rejection::client(format!(
-                    "The secret {name} is not JSON with {members}: see line {line}, column {column}."
-                ))
-                .into()
-            },
-        )
+        let text = roadstead_wire::text::decode(&value).map_err(|cause| {
+            Rejection::client(format!("The secret {name} is not text: {cause}."))
+        })?;
+        serde_json::from_str(&text).map_err(|error| {
+            // The parser's message could quote the secret, so only report the position.
+            let (line, column) = (error.line(), error.column());
+            Rejection::client(format!(
+                "The secret {name} is not JSON with {members}: see line {line}, column {column}."
+            ))
+            .into()
+        })
     }
 
     /// Reads a bucket's access key from a secret. An empty name selects the server's own AWS credentials.

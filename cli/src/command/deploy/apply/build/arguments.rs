@@ -15,7 +15,6 @@ pub(super) fn with_cache_keys(dockerfile: &str, flags: &[String]) -> Option<Stri
     let (mut globals, mut in_stage, mut output) = (String::new(), false, String::new());
     for instruction in instructions(dockerfile) {
         let keyword = instruction
-            .trim_start_matches('\u{feff}')
             .split_whitespace()
             .next()
             .unwrap_or_default()
@@ -82,7 +81,8 @@ mod tests {
 
     #[test]
     fn an_argument_invalidates_only_the_layers_after_it() {
-        let dockerfile = "\u{feff}FROM base\r\nARG OTHER\r\nRUN install\r\narg A \\\r\n VERSION\r\nENV VERSION=$VERSION";
+        let dockerfile =
+            "FROM base\r\nARG OTHER\r\nRUN install\r\narg A \\\r\n VERSION\r\nENV VERSION=$VERSION";
         let [one, two] =
             ["VERSION=1", "VERSION=2"].map(|argument| rewrite(dockerfile, argument).unwrap());
         assert_ne!(one, two);

@@ -18,7 +18,7 @@ impl Bases {
         let mut references = instructions(&dockerfile.unwrap_or_default().to_lowercase());
         references.retain(|text| !text.trim_start().starts_with('#') && text.contains("from"));
         let stages = references.iter().filter_map(|text| {
-            let mut words = text.trim_start_matches('\u{feff}').split_whitespace();
+            let mut words = text.split_whitespace();
             words.next().filter(|keyword| *keyword == "from")?;
             words.find(|word| !word.starts_with(['-', '\\']))
         });

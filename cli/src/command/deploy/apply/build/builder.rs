@@ -8,6 +8,7 @@ use std::{fs, io, thread};
 use anyhow::{Context as _, Result, ensure};
 use ring::digest::{SHA256, digest};
 use roadstead_base::error::Error;
+use roadstead_base::input;
 use roadstead_compose::project::Build;
 
 use crate::command::deploy::apply::record;
@@ -117,10 +118,10 @@ impl Builder {
         }
     }
 
-    /// Returns `None` if the context is remote, or its Dockerfile is not UTF-8.
+    /// Returns `None` if the context is remote, or its Dockerfile cannot be read.
     pub(super) fn read_dockerfile(self, build: &Build) -> Option<String> {
         let inline = build.inline_dockerfile.clone();
-        inline.or_else(|| fs::read_to_string(self.local_dockerfile(build)?).ok())
+        inline.or_else(|| input::read_text(self.local_dockerfile(build)?.to_str()?).ok())
     }
 
     fn local_dockerfile(self, build: &Build) -> Option<PathBuf> {

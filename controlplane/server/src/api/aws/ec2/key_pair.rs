@@ -42,8 +42,8 @@ fn id_for(name: &str) -> String {
 
 /// Returns the key and its SHA-256 fingerprint.
 fn parse(material: &str) -> Option<(String, String)> {
-    let text = String::from_utf8(BASE64_STANDARD.decode(material).ok()?).ok()?;
-    let text = text.trim_start_matches('\u{feff}').trim();
+    let text = roadstead_wire::text::decode(&BASE64_STANDARD.decode(material).ok()?).ok()?;
+    let text = text.trim();
     let mut words = text.split_whitespace();
     words
         .next()
