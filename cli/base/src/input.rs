@@ -54,9 +54,11 @@ fn lines(problems: &[Problem]) -> String {
 /// # Errors
 /// Fails if the file cannot be read or is not JSON or YAML. Otherwise reports every invalid value.
 pub fn read<T: DeserializeOwned>(file: &str) -> Result<T, InputError> {
-    request::read(&read_document(file)?).map_err(|problems| InputError::Request {
-        file: file.to_owned(),
-        problems,
+    request::read(&parse_document(file, &read_text(file)?)?).map_err(|problems| {
+        InputError::Request {
+            file: file.to_owned(),
+            problems,
+        }
     })
 }
 
@@ -71,36 +73,16 @@ pub fn read_part<T: DeserializeOwned>(value: &Value, path: &str) -> Result<T, Ve
     })
 }
 
-/// Reads a single document. `-` is standard input. Text that starts with a brace or bracket is parsed as JSON, and
-/// other text as YAML.
-///
-/// # Errors
-/// Fails if the file cannot be read or parsed.
-pub fn read_document(file: &str) -> Result<Value, InputError> {
-    parse_document(file, &read_text(file)?)
-}
-
-/// Parses the text of a file that has been read already.
-pub fn parse_document(file: &str, text: &str) -> Result<Value, InputError> {
-    parse(text).map_err(|what| {
-        let file = file.to_owned();
-        if json::begins(text) {
-            InputError::Json { file, what }
-        } else {
-            InputError::Yaml { file, what }
-        }
-    })
-}
-
-/// Parses a single JSON or YAML document.
+/// Parses the text of a file: as JSON if its name ends in `.json`, and otherwise as YAML.
 ///
 /// # Errors
 /// Returns the syntax error and its location.
-pub fn parse(text: &str) -> Result<Value, String> {
-    if json::begins(text) {
-        json::parse(text)
+pub fn parse_document(file: &str, text: &str) -> Result<Value, InputError> {
+    let file = file.to_owned();
+    if file.to_ascii_lowercase().ends_with(".json") {
+        json::parse(text).map_err(|what| InputError::Json { file, what })
     } else {
-        roadstead_wire::yaml::parse(text)
+        yaml::parse(text).map_err(|what| InputError::Yaml { file, what })
     }
 }
 
@@ -154,15 +136,28 @@ mod tests {
     }
 
     #[test]
+    fn the_extension_selects_the_syntax() {
+        let expected = parse_document("web.JSON", "// web\r\n{\"a\": [1.10,]}").unwrap();
+        for (file, text) in [
+            ("-", "{\r\n\t\"a\": [1.10,]\r\n}"),
+            ("web.yaml", "{a: [1.10]} # web"),
+        ] {
+            assert_eq!(parse_document(file, text).unwrap(), expected);
+        }
+    }
+
+    #[test]
     fn a_refusal_names_the_file_and_what_is_wrong_with_it() {
         assert_eq!(
             refusal(br#"{"family": "web", "enableFaultInjection": true, "famly": "web"}"#),
             "web.json is not valid:\n  enableFaultInjection: not supported yet\n  \
              famly: no such field here"
         );
-        assert_eq!(
-            refusal(b"{family: web}\n"),
-            "web.json is not valid JSON: line 1, column 2: expected a field name in \"\", or }, found f"
+        let message = refusal(b"{family: web}\n");
+        assert!(
+            message.starts_with("web.json is not valid JSON")
+                && message.ends_with("line 1 column 2"),
+            "{message}"
         );
         assert!(refusal(b"\xe9").starts_with("web.json is not a readable text file: line 1"));
         let large = vec![b' '; (1 << 20) + 1];

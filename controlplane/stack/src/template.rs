@@ -34,7 +34,6 @@ impl Template {
         }
 
         // A request names no format. YAML alone would not do, because libyaml rejects the surrogate pairs of JSON.
-        let source = source.trim_start_matches('\u{feff}');
         let parsed = json::parse(source).or_else(|_| yaml::parse_template(source));
         let mut template = Self(convert(parsed.map_err(Invalid)?)?);
         if let Some(Value::Object(resources)) = template.0.get_mut("Resources") {

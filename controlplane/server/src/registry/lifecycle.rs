@@ -6,10 +6,7 @@ use roadstead_wire::{json, request};
 
 pub(crate) fn lifecycle_policy(text: &str) -> Result<LifecyclePolicy, Rejection> {
     let read = || {
-        let policy: LifecyclePolicy = request::read(&json::parse(
-            text.trim_start_matches('\u{feff}'),
-        )?)
-        .map_err(|problems| {
+        let policy: LifecyclePolicy = request::read(&json::parse(text)?).map_err(|problems| {
             problems
                 .iter()
                 .map(ToString::to_string)

@@ -88,7 +88,7 @@ mod tests {
         let value = serde_json::json!({"list": [{"command": command, "labels": {"A b": "True", "Team": ""}}], "port": 80});
         let rendered = render(&value, &["a note".to_owned()]).unwrap();
         assert_eq!(
-            roadstead_base::input::parse(&rendered),
+            roadstead_wire::yaml::parse(&rendered),
             json::parse(&value.to_string())
         );
     }

@@ -13,7 +13,7 @@ pub(super) fn partial<T: DeserializeOwned>(
     source: &Json,
     skip: &[&str],
 ) -> Result<(T, Vec<String>)> {
-    let mut value = json::parse(&source.to_string()).map_err(anyhow::Error::msg)?;
+    let mut value = json::from_serde(source).map_err(anyhow::Error::msg)?;
     if let Value::Members(fields) = &mut value {
         fields.retain(|(name, _)| !skip.iter().any(|prefix| name.starts_with(*prefix)));
     }
