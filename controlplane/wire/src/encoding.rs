@@ -1,33 +1,20 @@
 //! Percent-encoding.
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode};
+
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'.')
+    .remove(b'~');
+
 /// Encodes everything but letters, digits and `-_.~`.
 pub(crate) fn encoded(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len());
-    for byte in bytes {
-        if byte.is_ascii_alphanumeric() || b"-_.~".contains(byte) {
-            text.push(char::from(*byte));
-        } else {
-            text += &format!("%{byte:02X}");
-        }
-    }
-    text
+    percent_encode(bytes, RESERVED).to_string()
 }
 
-/// Undoes percent-encoding; in a form a plus is a space too.
+/// Undoes percent-encoding. In a form, a plus is a space too. Returns `None` if the result is not UTF-8.
 pub(crate) fn decoded(text: &str, is_form: bool) -> Option<String> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let Some((first, after)) = rest.split_first() {
-        rest = after;
-        match first {
-            b'%' => {
-                let (digits, after) = rest.split_at_checked(2)?;
-                bytes.extend(hex::decode(digits).ok()?);
-                rest = after;
-            }
-            b'+' if is_form => bytes.push(b' '),
-            byte => bytes.push(*byte),
-        }
-    }
-    String::from_utf8(bytes).ok()
+    let text = text.replace('+', if is_form { " " } else { "+" });
+    Some(percent_decode_str(&text).decode_utf8().ok()?.into_owned())
 }

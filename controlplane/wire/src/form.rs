@@ -144,7 +144,7 @@ mod tests {
 
     #[test]
     fn what_is_no_form_is_refused() {
-        assert!(read("a=%zz").contains("parameter a"));
+        assert!(read("a=%ff").contains("parameter a"));
         assert!(read("a=1&a=2").contains("twice"));
         assert!(read(&"a.".repeat(1000)).contains("more than 20"));
         let many: String = (0..10_000)
