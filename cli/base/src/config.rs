@@ -5,11 +5,11 @@
 
 use std::error::Error;
 use std::io;
-use std::num::ParseIntError;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
+use bytesize::{ParseOptions, UnitSystem};
 use roadstead_client::durable;
 use roadstead_wire::text;
 use serde::de::DeserializeOwned;
@@ -200,28 +200,20 @@ pub fn whole_seconds(key: &'static str, text: &str) -> Result<i32, ConfigError> 
     })
 }
 
-/// Reads a number of bytes written as text: `64KiB`, `512MiB`, `4GiB`, or a plain number.
+/// Parses a number of bytes, such as `64KiB` or `1.5GiB`. `4G` is 4 GiB, as for Docker and systemd, and `4GB` is decimal.
 ///
 /// # Errors
 /// As [`parse`].
 pub fn bytes(key: &'static str, text: &str) -> Result<u64, ConfigError> {
-    let units = [("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1_u64 << 30)];
-    let (number, unit) = units
-        .into_iter()
-        .find_map(|(name, unit)| Some((text.strip_suffix(name)?, unit)))
-        .unwrap_or((text, 1));
-    let wrong = |cause: Box<dyn Error + Send + Sync>| ConfigError::Value {
-        key,
-        value: text.to_owned(),
-        cause,
-    };
-    let number: u64 = number
-        .trim()
-        .parse()
-        .map_err(|e: ParseIntError| wrong(e.into()))?;
-    number
-        .checked_mul(unit)
-        .ok_or_else(|| wrong("the size is too large".into()))
+    let size = ParseOptions::default()
+        .short_units(UnitSystem::Iec)
+        .parse(text);
+    size.map(|size| size.as_u64())
+        .map_err(|cause| ConfigError::Value {
+            key,
+            value: text.to_owned(),
+            cause: cause.into(),
+        })
 }
 
 /// The setting `account` of each command that can create a control plane.
@@ -341,7 +333,9 @@ mod tests {
         assert_eq!(bytes("memory", "4GiB").unwrap(), 4 << 30);
         assert_eq!(bytes("memory", "64 KiB").unwrap(), 64 << 10);
         assert_eq!(bytes("memory", "10").unwrap(), 10);
-        for text in ["4GB", "-1", "", "99999999999GiB"] {
+        assert_eq!(bytes("memory", "1.5G").unwrap(), 3 << 29);
+        assert_eq!(bytes("memory", "4GB").unwrap(), 4_000_000_000);
+        for text in ["4 apples", "-1", ""] {
             let error = bytes("memory", text).unwrap_err();
             assert_eq!(error.to_string(), format!("memory: `{text}` is not valid"));
         }

@@ -11,11 +11,12 @@
 //! defaults                      the values with which an unsupported field is accepted
 //! form  cbor  yaml              decode their formats into the values of `json`
 //! json  xml  encoding  shape    parsers and writers; the types of a request's fields
-//! text                          decodes users' text files
+//! text  amount                  decodes users' text files; parses amounts of CPU and memory
 //! fault  unsupported            errors; the reasons for rejecting a field or a service
 //! data_channel                  the terminal protocol of AWS's session manager plugin
 //! ```
 
+pub mod amount;
 mod answer;
 mod cbor;
 pub mod data_channel;

@@ -42,7 +42,7 @@ limits=$(on "$host" cat "/proc/$(on "$host" head -n 1 "$group/cgroup.procs")/lim
 for limit in 'open files +1000 +2000' 'processes +300 +300'; do
     grep -E "^Max $limit" <<<"$limits" || fail "not so: $limit: $limits"
 done
-says "64 MiB" ctl top tasks --once "$task"
+says "64.0 MiB" ctl top tasks --once "$task"
 
 say "It is refused system calls that could reach beyond it"
 on s1 sh -c 'cat >/tmp/busybox && chmod +x /tmp/busybox' </bin/busybox

@@ -4,6 +4,7 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
+use bytesize::ByteSize;
 use comfy_table::Table;
 use comfy_table::presets::NOTHING;
 use roadstead_project::arn::last_part;
@@ -103,8 +104,18 @@ pub fn short_digest(digest: &str) -> String {
     format!("{digest:.19}")
 }
 
+/// Formats a number of bytes, such as `1.5 MiB`.
 pub fn size(bytes: u64) -> String {
-    format!("{} MB", bytes.div_ceil(1_000_000))
+    ByteSize(bytes).to_string()
+}
+
+/// Formats bytes per second, or a dash if the rate is missing.
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "a fraction of a byte is not shown"
+)]
+pub fn byte_rate(bytes: Option<f64>) -> String {
+    number(bytes.map(|bytes| size(bytes as u64)))
 }
 
 #[cfg(test)]

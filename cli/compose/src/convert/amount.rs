@@ -1,18 +1,10 @@
 //! Parses Compose sizes, durations and CPU counts.
 
+use roadstead_wire::amount::{self, whole};
+
 /// Returns MiB, rounded up: `64m`, `1.5gb`, or a number of bytes.
 pub(super) fn mebibytes(text: &str) -> Option<i32> {
-    let text = text.trim().to_ascii_lowercase();
-    let digits = text.trim_end_matches(|character: char| character.is_ascii_alphabetic());
-    let unit = match &text[digits.len()..] {
-        "" | "b" => 1.0,
-        "k" | "kb" | "kib" => 1024.0,
-        "m" | "mb" | "mib" => 1024.0 * 1024.0,
-        "g" | "gb" | "gib" => 1024.0 * 1024.0 * 1024.0,
-        _ => return None,
-    };
-    let bytes = digits.trim().parse::<f64>().ok()? * unit;
-    whole((bytes / (1024.0 * 1024.0)).ceil())
+    whole(amount::mebibytes(text, "b")?.ceil())
 }
 
 /// Returns ECS CPU units (1024 per CPU).
@@ -22,37 +14,14 @@ pub(super) fn cpu_units(text: &str) -> Option<i32> {
 
 /// Returns seconds, rounded up: `1m30s`, `500ms`, `1.5s`.
 pub(super) fn seconds(text: &str) -> Option<i32> {
-    let mut rest = text.trim();
-    let mut seconds = 0.0;
-    while !rest.is_empty() && text != "0" {
-        let number =
-            rest.find(|character: char| !character.is_ascii_digit() && character != '.')?;
-        let (amount, behind) = rest.split_at(number);
-        let length = behind.find(|character: char| character.is_ascii_digit());
-        let (unit, behind) = behind.split_at(length.unwrap_or(behind.len()));
-        let unit = match unit {
-            "us" => 0.000_001,
-            "ms" => 0.001,
-            "s" => 1.0,
-            "m" => 60.0,
-            "h" => 3600.0,
-            "d" => 86_400.0,
-            _ => return None,
-        };
-        seconds += amount.parse::<f64>().ok()? * unit;
-        rest = behind;
-    }
-    whole(seconds.ceil())
-}
-
-#[expect(
-    clippy::cast_possible_truncation,
-    reason = "it is whole and within the range"
-)]
-fn whole(number: f64) -> Option<i32> {
-    (0.0..=f64::from(i32::MAX))
-        .contains(&number)
-        .then_some(number as i32)
+    // Compose accepts `.5s`, and an unset variable leaves an empty string.
+    let zero = if text.is_empty() || text.starts_with('.') {
+        "0"
+    } else {
+        ""
+    };
+    let duration = humantime::parse_duration(&format!("{zero}{text}")).ok()?;
+    whole(duration.as_secs_f64().ceil())
 }
 
 #[cfg(test)]
@@ -66,11 +35,21 @@ mod tests {
         assert_eq!(mebibytes("1048577"), Some(2));
         assert_eq!(cpu_units("0.25"), Some(256));
         assert_eq!(seconds("1m30s"), Some(90));
-        assert_eq!(seconds("500ms"), Some(1));
+        for (text, expected) in [
+            ("500ms", 1),
+            ("1.5s", 2),
+            (".5m", 30),
+            ("1d", 86_400),
+            ("10us", 1),
+            ("0", 0),
+            ("", 0),
+        ] {
+            assert_eq!(seconds(text), Some(expected), "{text}");
+        }
         for unfit in ["much", "-1m", "1t", "NaN"] {
             assert_eq!(mebibytes(unfit), None, "{unfit}");
         }
-        for unfit in ["10", "soon", "1y", "s"] {
+        for unfit in ["10", "soon", "100y", "s"] {
             assert_eq!(seconds(unfit), None, "{unfit}");
         }
     }

@@ -23,7 +23,7 @@ use super::seconds;
 use super::service::settings::launch_type_name;
 use super::tag::Tags;
 use super::task_definition::advanced::{file_to_proto, files_from_proto};
-use super::task_definition::amount::{CPU, MEMORY, amount};
+use super::task_definition::amount;
 use super::task_definition::{gpu, storage_from_proto, storage_to_proto};
 use network::{Interface, Location};
 
@@ -384,8 +384,12 @@ pub(crate) fn override_from_proto(
 /// Parses the task-level CPU, memory and storage overrides.
 pub(crate) fn size_from_proto(given: &ecs::TaskOverride) -> Result<Size, Rejection> {
     Ok(Size {
-        cpu_units: amount(given.cpu.as_deref(), "cpu", CPU)?,
-        memory_mib: amount(given.memory.as_deref(), "memory", MEMORY)?,
+        cpu_units: given.cpu.as_deref().map(amount::cpu_units).transpose()?,
+        memory_mib: given
+            .memory
+            .as_deref()
+            .map(amount::memory_mib)
+            .transpose()?,
         memory_reservation_mib: None,
         gpus: None,
         ephemeral_storage_gib: given.ephemeral_storage.map(storage_from_proto),

@@ -19,7 +19,6 @@ use roadstead_proto::ecs;
 
 use super::tag::Tags;
 use super::{count, placement, seconds};
-use amount::{CPU, MEMORY, amount};
 pub(crate) use container::to_proto as container_to_proto;
 pub(crate) use volume::to_proto as volume_to_proto;
 
@@ -73,8 +72,11 @@ pub(crate) fn from_request(
         family: Family::new(family.unwrap_or_default()),
         network_mode,
         containers: containers?,
-        cpu_units: amount(given(cpu).as_deref(), "cpu", CPU)?,
-        memory_mib: amount(given(memory).as_deref(), "memory", MEMORY)?,
+        cpu_units: given(cpu).as_deref().map(amount::cpu_units).transpose()?,
+        memory_mib: given(memory)
+            .as_deref()
+            .map(amount::memory_mib)
+            .transpose()?,
         requires_compatibilities,
         task_role_arn: given(task_role_arn),
         execution_role_arn: given(execution_role_arn),

@@ -1,10 +1,8 @@
 //! Renders resource usage as text.
 
-use roadstead_base::output::grid::grid;
+use roadstead_base::output::grid::{ABSENT, byte_rate, grid, size};
 
 use super::rates::{ContainerRow, InstanceRow};
-
-const ABSENT: &str = "-";
 
 pub(super) fn containers(rows: &[ContainerRow]) -> String {
     let rows = rows.iter().map(|row| {
@@ -14,10 +12,10 @@ pub(super) fn containers(rows: &[ContainerRow]) -> String {
             row.group.clone(),
             units(row.cpu_units),
             of(row.memory_bytes, row.memory_limit_bytes),
-            rate(row.received_bytes),
-            rate(row.sent_bytes),
-            rate(row.read_bytes),
-            rate(row.written_bytes),
+            byte_rate(row.received_bytes),
+            byte_rate(row.sent_bytes),
+            byte_rate(row.read_bytes),
+            byte_rate(row.written_bytes),
             row.processes
                 .map_or_else(|| ABSENT.to_owned(), |count| count.to_string()),
             row.host_name.clone(),
@@ -57,10 +55,10 @@ pub(super) fn instances(rows: &[InstanceRow]) -> String {
             row.host_name.clone(),
             cpu,
             of(row.memory_bytes, row.memory_total_bytes),
-            rate(row.received_bytes),
-            rate(row.sent_bytes),
-            rate(row.read_bytes),
-            rate(row.written_bytes),
+            byte_rate(row.received_bytes),
+            byte_rate(row.sent_bytes),
+            byte_rate(row.read_bytes),
+            byte_rate(row.written_bytes),
             of(row.disk_bytes, row.disk_total_bytes),
             containers,
         ]
@@ -88,34 +86,12 @@ fn units(units: Option<f64>) -> String {
     }
 }
 
-#[expect(clippy::cast_precision_loss, reason = "three digits are shown")]
 fn of(used: Option<i64>, max: Option<i64>) -> String {
-    let amount = |bytes: i64| bytes_text(bytes as f64);
+    let amount = |bytes: i64| size(bytes.unsigned_abs());
     match (used, max) {
         (None, _) => ABSENT.to_owned(),
         (Some(used), None) => amount(used),
         (Some(used), Some(max)) => format!("{} of {}", amount(used), amount(max)),
-    }
-}
-
-fn rate(bytes: Option<f64>) -> String {
-    bytes.map_or_else(|| ABSENT.to_owned(), bytes_text)
-}
-
-fn bytes_text(bytes: f64) -> String {
-    const UNITS: [&str; 4] = ["KiB", "MiB", "GiB", "TiB"];
-    let (mut amount, mut unit) = (bytes, "B");
-    for larger in UNITS {
-        if amount < 1024.0 {
-            break;
-        }
-        amount /= 1024.0;
-        unit = larger;
-    }
-    if amount < 10.0 && unit != "B" {
-        format!("{amount:.1} {unit}")
-    } else {
-        format!("{amount:.0} {unit}")
     }
 }
 
@@ -147,9 +123,9 @@ mod tests {
             ..ContainerRow::default()
         };
         expect![[r#"
-            TASK  CONTAINER  GROUP        CPU UNITS  MEMORY             RECEIVED/S  SENT/S  READ/S  WRITTEN/S  PROCESSES  HOST    THROTTLED
-            a1b2  web        service:web  3.2        5.0 MiB of 64 MiB  2.0 KiB     -       0 B     4.0 KiB    3          host-1  12%
-            c3d4                          -          -                  -           -       -       -          -                  -"#]].assert_eq(&containers(&[container, new]));
+            TASK  CONTAINER  GROUP        CPU UNITS  MEMORY               RECEIVED/S  SENT/S  READ/S  WRITTEN/S  PROCESSES  HOST    THROTTLED
+            a1b2  web        service:web  3.2        5.0 MiB of 64.0 MiB  2.0 KiB     -       0 B     4.0 KiB    3          host-1  12%
+            c3d4                          -          -                    -           -       -       -          -                  -"#]].assert_eq(&containers(&[container, new]));
         let host = InstanceRow {
             container_instance: "0af1".to_owned(),
             host_name: "host-1".to_owned(),
@@ -172,8 +148,8 @@ mod tests {
             ..InstanceRow::default()
         };
         expect![[r#"
-            INSTANCE  HOST    CPU UNITS    MEMORY             RECEIVED/S  SENT/S  READ/S  WRITTEN/S  DISK              CONTAINERS
-            0af1      host-1  512 of 2048  3.0 GiB of 24 GiB  100 B       0 B     0 B     4.0 KiB    10 GiB of 80 GiB  4
-            0af2              -            -                  -           -       -       -          -                 its agent did not answer"#]].assert_eq(&instances(&[host, silent]));
+            INSTANCE  HOST    CPU UNITS    MEMORY               RECEIVED/S  SENT/S  READ/S  WRITTEN/S  DISK                  CONTAINERS
+            0af1      host-1  512 of 2048  3.0 GiB of 24.0 GiB  100 B       0 B     0 B     4.0 KiB    10.0 GiB of 80.0 GiB  4
+            0af2              -            -                    -           -       -       -          -                     its agent did not answer"#]].assert_eq(&instances(&[host, silent]));
     }
 }

@@ -1,6 +1,6 @@
 //! Renders traffic rates as text.
 
-use roadstead_base::output::grid::grid;
+use roadstead_base::output::grid::{byte_rate, grid};
 
 use super::rates::{Rates, Row};
 
@@ -37,7 +37,7 @@ pub(super) fn page(rates: &Rates) -> String {
     );
     let listeners = rates.listeners.iter().map(|listener| {
         let [name, requests, client, server, failed, p50, p99] = row(&listener.row);
-        let sent = bytes(listener.sent_bytes);
+        let sent = byte_rate(Some(listener.sent_bytes));
         [name, requests, client, server, failed, p50, p99, sent]
     });
     let listeners = grid(
@@ -102,19 +102,6 @@ fn time(milliseconds: Option<f64>) -> String {
     milliseconds.map_or_else(|| "-".to_owned(), |time| format!("{time:.1} ms"))
 }
 
-fn bytes(bytes: f64) -> String {
-    const UNITS: [&str; 3] = ["KiB", "MiB", "GiB"];
-    let (mut amount, mut unit) = (bytes, "B");
-    for larger in UNITS {
-        if amount < 1024.0 {
-            break;
-        }
-        amount /= 1024.0;
-        unit = larger;
-    }
-    format!("{amount:.0} {unit}")
-}
-
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
@@ -159,7 +146,7 @@ mod tests {
             2 load balancers
 
             LISTENER  REQUESTS/S  4XX/S  5XX/S  FAILED/S  P50     P99      SENT/S
-            80        1234        0.2    0      2.0       1.2 ms  20.0 ms  3 MiB
+            80        1234        0.2    0      2.0       1.2 ms  20.0 ms  3.3 MiB
 
             TARGET GROUP  REQUESTS/S  4XX/S  5XX/S  FAILED/S  P50     P99      RETRIED/S  WAITING
             web           1234        0.2    0      0         1.2 ms  20.0 ms  0          12

@@ -1,6 +1,7 @@
 //! `--cpu` and `--memory`: override the size in the task definition.
 
 use roadstead_client::proto::ecs::{ContainerDefinition, RunTaskRequest, TaskDefinition};
+use roadstead_wire::amount;
 
 /// CPU and memory overrides, in CPU units and MiB.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, clap::Args)]
@@ -15,39 +16,17 @@ pub(crate) struct Size {
     pub(crate) memory: Option<i32>,
 }
 
-fn units(text: &str) -> Result<i32, String> {
-    let (number, unit) = split(text);
-    let size = match unit.as_str() {
-        "" => Some(1.0),
-        "vcpu" => Some(1024.0),
-        _ => None,
-    };
-    whole(number, size)
-        .ok_or_else(|| "expected CPU units or vCPUs, such as 512 or 0.5vCPU".to_owned())
+fn units(text: &str) -> Result<i32, &'static str> {
+    positive(amount::cpu_units(text)).ok_or("expected CPU units or vCPUs, such as 512 or 0.5vCPU")
 }
 
-fn mebibytes(text: &str) -> Result<i32, String> {
-    let (number, unit) = split(text);
-    let size = match unit.as_str() {
-        "" | "m" | "mb" | "mib" => Some(1.0),
-        "g" | "gb" | "gib" => Some(1024.0),
-        _ => None,
-    };
-    whole(number, size)
-        .ok_or_else(|| "expected MiB or a size with a unit, such as 512 or 2GB".to_owned())
+fn mebibytes(text: &str) -> Result<i32, &'static str> {
+    positive(amount::mebibytes(text, "mib"))
+        .ok_or("expected MiB or a size with a unit, such as 512 or 2GB")
 }
 
-fn split(text: &str) -> (&str, String) {
-    let text = text.trim();
-    let number = text.trim_end_matches(|character: char| character.is_ascii_alphabetic());
-    (number.trim(), text[number.len()..].to_ascii_lowercase())
-}
-
-fn whole(number: &str, size: Option<f64>) -> Option<i32> {
-    let amount = (number.parse::<f64>().ok()? * size?).ceil();
-    let fits = amount >= 1.0 && amount <= f64::from(i32::MAX);
-    #[expect(clippy::cast_possible_truncation, reason = "it is whole and fits")]
-    fits.then_some(amount as i32)
+fn positive(number: Option<f64>) -> Option<i32> {
+    amount::whole(number?.ceil()).filter(|whole: &i32| *whole > 0)
 }
 
 impl Size {
