@@ -10,7 +10,7 @@ use roadstead_client::proto::console::BackupGaps;
 
 use crate::error::Error;
 use crate::output::grid::{MAX_LISTED, name_list, time};
-use crate::output::progress::Progress;
+use crate::output::progress::byte_counter;
 
 /// The key that opens a cluster's automatic backups.
 pub struct RecoveryKey {
@@ -80,8 +80,8 @@ impl Opened {
             .file
             .try_clone()
             .and_then(|mut file| file.rewind().map(|()| file));
-        let outcome = opened
-            .and_then(|file| read(Box::new(Progress::new("read").into_count(file)), &self.key));
+        let outcome =
+            opened.and_then(|file| read(Box::new(byte_counter("read").wrap_read(file)), &self.key));
         Ok(outcome.with_context(|| format!("cannot use {}", self.path.display()))?)
     }
 }

@@ -4,7 +4,6 @@ pub mod in_use;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ring::rand::SystemRandom;
 use roadstead_base::error::Error;
 use roadstead_core::state::document::project::{PRODUCTION, variables_prefix};
 use roadstead_core::state::release::configuration::{Configuration, Receives};
@@ -221,8 +220,7 @@ fn overrides(context: &Context) -> BTreeMap<String, String> {
 
 /// Hexadecimal digits need no escaping in a URL, a shell or a configuration file.
 fn random_value() -> String {
-    let bytes = ring::rand::generate::<[u8; 24]>(&SystemRandom::new());
-    hex::encode(bytes.expect("the system has random numbers").expose())
+    hex::encode(rand::random::<[u8; 24]>())
 }
 
 /// Returns the distinct values that a variable has in the environment and in the services.

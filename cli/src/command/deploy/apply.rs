@@ -46,7 +46,6 @@ use crate::command::data::secret;
 use crate::command::lookup::name;
 use crate::rollout::{Follow, Overrule};
 use follow::{Followed, Follower};
-pub(crate) use submit::ask;
 use view::View;
 
 /// The flags that `ctl apply` and `ctl up` share.

@@ -16,7 +16,7 @@ use roadstead_backup::{Key, Writer};
 use roadstead_base::connection::{Connection, with_request_id};
 use roadstead_base::error::Error;
 use roadstead_base::input;
-use roadstead_base::output::progress::Progress;
+use roadstead_base::output::progress::byte_counter;
 use roadstead_base::output::{self, Format};
 use roadstead_client::proto::console::backup_files_client::BackupFilesClient;
 use roadstead_client::proto::console::{BackupGaps, CreateBackupRequest};
@@ -274,12 +274,12 @@ async fn write(
                 .await
         })
         .await?;
-    let mut progress = Progress::new("written");
+    let progress = byte_counter("written");
     let mut warnings = Vec::new();
     let mut gaps: Option<BackupGaps> = None;
     while let Some(part) = parts.message().await.map_err(Error::from_stream)? {
         writer.add(part.name(), part.data()).with_context(cannot)?;
-        progress.add(part.data().len());
+        progress.inc(part.data().len() as u64);
         warnings.extend(part.warnings);
         if let Some(page) = part.not_covered {
             let all = gaps.get_or_insert_default();

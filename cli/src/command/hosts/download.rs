@@ -11,7 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use flate2::read::GzDecoder;
 use ring::digest::{SHA256, digest};
 use ring::signature::{ECDSA_P256_SHA256_ASN1, UnparsedPublicKey};
-use roadstead_base::output::progress::Progress;
+use roadstead_base::output::progress::byte_counter;
 use roadstead_client::http::{self, Trust};
 
 const MAX_CHECKSUMS_MIB: usize = 1;
@@ -100,14 +100,15 @@ impl Source {
         let mut response = response
             .and_then(reqwest::Response::error_for_status)
             .with_context(failed)?;
-        let (mut contents, mut progress) = (Vec::new(), Progress::new("downloaded"));
+        let progress = byte_counter("downloaded");
+        let mut contents = Vec::new();
         while let Some(chunk) = response.chunk().await.with_context(failed)? {
             ensure!(
                 contents.len() + chunk.len() <= max_mib << 20,
                 "{name} is larger than the limit of {max_mib} MiB"
             );
             contents.extend_from_slice(&chunk);
-            progress.add(chunk.len());
+            progress.inc(chunk.len() as u64);
         }
         Ok(contents)
     }

@@ -16,7 +16,7 @@ use anyhow::Context as _;
 use roadstead_base::config;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
-use roadstead_base::output::progress::Progress;
+use roadstead_base::output::progress::byte_counter;
 use roadstead_client::proto::console::{
     Automation, InspectHostsRequest, ListProblemsRequest, Problem, RoleFacts, RoleReport,
     TakeOverRequest, console_rpc, operators_rpc,
@@ -271,7 +271,7 @@ impl Run<'_> {
     async fn send(&self, role: &RoleReport, binary: &Binary) -> Result<(), Error> {
         let cannot = || format!("cannot read {}", binary.path.display());
         let mut file =
-            Progress::new("sent").into_count(File::open(&binary.path).with_context(cannot)?);
+            byte_counter("sent").wrap_read(File::open(&binary.path).with_context(cannot)?);
         let mut offset = 0;
         loop {
             let mut data = Vec::new();

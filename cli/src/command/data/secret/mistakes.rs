@@ -1,10 +1,10 @@
 //! Notices the commands that would succeed without doing what the user means.
 
+use roadstead_base::confirm;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::proto::ecs::UpdateServiceRequest;
 
-use crate::command::deploy::apply::ask;
 use crate::command::deploy::apply::target::Selection;
 
 /// Checks the name of a new secret that looks like a variable.
@@ -39,7 +39,7 @@ pub(super) async fn check_name(connection: &Connection, name: &str) -> Result<()
             "warning: this secret is no variable of {}; `ctl env set --secret {name}` stores one",
             target.name
         );
-        if ask("Create it anyway?")? == Some(false) {
+        if confirm::prompt("Create it anyway?")? == Some(false) {
             return Err(Error::InvalidInput("nothing was changed".to_owned()));
         }
     }
@@ -52,7 +52,7 @@ pub(super) fn offer_redeployment(
 ) -> Result<Vec<UpdateServiceRequest>, Error> {
     let names = Vec::from_iter(updates.iter().map(UpdateServiceRequest::service)).join(", ");
     if updates.is_empty()
-        || ask(&format!("Redeploy {names} with the previous value?"))? == Some(true)
+        || confirm::prompt(&format!("Redeploy {names} with the previous value?"))? == Some(true)
     {
         return Ok(updates);
     }

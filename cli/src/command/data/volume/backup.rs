@@ -9,7 +9,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
-use roadstead_base::output::progress::Progress;
+use roadstead_base::output::progress::byte_counter;
 use roadstead_client::proto::stream::ReadVolume;
 use roadstead_client::proto::stream::purpose::Purpose;
 use serde::Serialize;
@@ -191,8 +191,7 @@ fn about(file: &Path, error: &io::Error) -> Error {
 }
 
 fn write(archive: impl Read, mut to: Box<dyn Sink>, compressed: bool) -> Result<u64, Error> {
-    let mut progress = Progress::new("read");
-    let mut archive = progress.count(archive);
+    let mut archive = byte_counter("read").wrap_read(archive);
     let copied = if compressed {
         let mut encoder = GzEncoder::new(&mut to, Compression::default());
         let copied = io::copy(&mut archive, &mut encoder)?;

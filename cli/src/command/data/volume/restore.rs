@@ -7,7 +7,7 @@ use std::path::Path;
 use flate2::bufread::MultiGzDecoder;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
-use roadstead_base::output::progress::Progress;
+use roadstead_base::output::progress::byte_counter;
 use roadstead_client::proto::console::StartVolumeJobRequest;
 use roadstead_client::proto::stream::WriteVolume;
 use roadstead_client::proto::stream::purpose::Purpose;
@@ -112,8 +112,7 @@ pub(in crate::command) async fn send(
         move |error: io::Error| Error::InvalidInput(format!("cannot read {file}: {error}"))
     };
     let given = archive::give(opened, move |mut archive| {
-        let mut progress = Progress::new("sent");
-        let mut counted = progress.count(source);
+        let mut counted = byte_counter("sent").wrap_read(source);
         let mut chunk = vec![0; CHUNK];
         let mut bytes = 0;
         loop {

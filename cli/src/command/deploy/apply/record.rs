@@ -35,10 +35,8 @@ pub(super) fn unless_denied<T: Default>(result: Result<T, Error>) -> Result<T, E
     }
 }
 
-pub(super) fn random_hex() -> Result<String, Error> {
-    let random = ring::rand::generate(&ring::rand::SystemRandom::new())
-        .map_err(|_| Error::InvalidInput("cannot get random bytes".to_owned()))?;
-    Ok(format!("{:032x}", u128::from_le_bytes(random.expose())))
+pub(super) fn random_hex() -> String {
+    format!("{:032x}", rand::random::<u128>())
 }
 
 pub(super) async fn fetch(connection: &Connection, name: Option<String>) -> Result<Record, Error> {
@@ -52,7 +50,7 @@ pub(super) async fn fetch(connection: &Connection, name: Option<String>) -> Resu
         ..response.project.clone().unwrap_or_default()
     };
     if project.salt.is_none() {
-        project.salt = Some(random_hex()?);
+        project.salt = Some(random_hex());
     }
     Ok(Record {
         project,

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use roadstead_base::confirm;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::proto::console::{ReleaseRequest, ReleaseRollback};
@@ -61,7 +62,7 @@ pub(in crate::command) async fn run(
             .join(", ");
         let question =
             format!("Also return {kept} to the earlier value? Do so only if it has not leaked.");
-        restores_secrets = !kept.is_empty() && submit::ask(&question)? == Some(true);
+        restores_secrets = !kept.is_empty() && confirm::prompt(&question)? == Some(true);
     }
     Box::pin(release_deployed(&target, flags, request(restores_secrets)?)).await?;
 

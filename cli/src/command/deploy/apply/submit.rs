@@ -1,8 +1,8 @@
 //! Has the control plane plan a release, shows the plan, and submits it.
 
-use std::io::{self, IsTerminal as _, Write as _};
 use std::time::Duration;
 
+use roadstead_base::confirm;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::{self, Format, terminal};
@@ -89,27 +89,16 @@ pub(super) fn raise_concerns(plan: &ReleasePlan, flags: &Flags) -> Result<(), Er
         eprintln!("warning: {}", terminal::line(concern));
     }
 
-    if !(flags.yes || flags.force || flags.dry_run || ask("Deploy anyway?")? == Some(true)) {
+    if !(flags.yes
+        || flags.force
+        || flags.dry_run
+        || confirm::prompt("Deploy anyway?")? == Some(true))
+    {
         return Err(Error::InvalidInput(
             "nothing was changed; to deploy anyway, pass --force".to_owned(),
         ));
     }
     Ok(())
-}
-
-/// Returns `None` without a terminal.
-pub(crate) fn ask(question: &str) -> Result<Option<bool>, Error> {
-    if !io::stdin().is_terminal() {
-        return Ok(None);
-    }
-    eprint!("{question} [y/N] ");
-    io::stderr().flush()?;
-
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer)?;
-    Ok(Some(
-        ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()),
-    ))
 }
 
 pub(super) fn rejection(failure: &ReleaseFailure) -> Error {
@@ -177,7 +166,7 @@ pub(super) async fn run(
         )?);
     }
     request.force = Some(flags.force || !planned.concerns.is_empty());
-    request.client_token = Some(record::random_hex()?);
+    request.client_token = Some(record::random_hex());
     let submitted = send(connection, &request).await?;
     submitted
         .remarks
@@ -208,7 +197,7 @@ pub(super) fn confirm(changes: &[ReleaseStep], flag: &str) -> Result<ConfirmedDe
     if resources.is_empty() {
         return Ok(ConfirmedDeletions { resources });
     }
-    match ask(&format!("Delete {names}?"))? {
+    match confirm::prompt(&format!("Delete {names}?"))? {
         Some(true) => Ok(ConfirmedDeletions { resources }),
         Some(false) => Err(Error::InvalidInput("nothing was changed".to_owned())),
         None => Err(Error::InvalidInput(format!(

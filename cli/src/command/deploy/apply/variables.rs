@@ -208,7 +208,7 @@ pub(crate) async fn release_secret(
             set: vec![variable],
             ..Default::default()
         }),
-        client_token: Some(record::random_hex()?),
+        client_token: Some(record::random_hex()),
         ..Default::default()
     };
     let is_possible = async || {

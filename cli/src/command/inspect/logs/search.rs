@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use roadstead_base::connection::{Connection, MAX_BYTES, with_request_id};
 use roadstead_base::error::Error;
-use roadstead_base::output::progress::Progress;
+use roadstead_base::output::progress::byte_counter;
 use roadstead_base::output::{self, Format, grid};
 use roadstead_client::proto::console::logs_client::LogsClient;
 use roadstead_client::proto::console::{LogEvent, LogHistogram, LogMatch, LogTable};
@@ -28,21 +28,18 @@ pub(super) async fn run(connection: &Connection, logs: &Logs) -> Result<(), Erro
         last: None,
         printed: BTreeMap::new(),
     };
-    let (mut progress, mut scanned) = (Progress::new("searched"), 0);
+    let mut progress = byte_counter("searched");
     while let Some(response) = responses.message().await.map_err(Error::from_stream)? {
         if response.matches.is_empty()
             && response.histogram.is_none()
             && response.table.is_none()
             && !response.is_last()
         {
-            progress.add(
-                usize::try_from(response.scanned_bytes().saturating_sub(scanned)).unwrap_or(0),
-            );
-            scanned = response.scanned_bytes();
+            progress.set_position(response.scanned_bytes().unsigned_abs());
             continue;
         }
         // This erases the progress line.
-        (progress, scanned) = (Progress::new("searched"), 0);
+        progress = byte_counter("searched");
         let lines = printer.lines(&response.matches)?;
         if !lines.is_empty() {
             output::write_exact(&lines.join("\n"))?;

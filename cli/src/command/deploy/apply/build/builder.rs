@@ -206,7 +206,7 @@ impl Builder {
         let own_tag = format!(
             "localhost/{}:build-{}",
             build.repository,
-            record::random_hex()?
+            record::random_hex()
         );
         command.args((self == Self::Docker).then(|| format!("--tag={own_tag}")));
         command.arg("--iidfile").arg(&id_file).arg(&build.context);

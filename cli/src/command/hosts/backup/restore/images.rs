@@ -7,7 +7,7 @@ use anyhow::Context as _;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::grid::name_list;
-use roadstead_base::output::progress::Progress;
+use roadstead_base::output::progress::byte_counter;
 use roadstead_client::proto::console::{
     ListImagesRequest, ListRepositoriesRequest, PutRepositoryRequest, image_registry_rpc,
 };
@@ -186,11 +186,11 @@ struct Source {
 impl Source {
     /// Pushes an image by its digest.
     async fn push(&self, repository: &RemoteRepository, image: &NamedImage) -> anyhow::Result<()> {
-        let mut progress = Progress::new("sent");
+        let progress = byte_counter("sent");
         for (digest, part) in &image.manifests {
             for blob in &part.blobs {
                 if !repository.has_blob(&blob.to_string()).await? {
-                    let data = progress.count(self.blob(blob)?);
+                    let data = progress.wrap_read(self.blob(blob)?);
                     repository.put_blob(&blob.to_string(), data).await?;
                 }
             }
