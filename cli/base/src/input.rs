@@ -73,7 +73,7 @@ pub fn read_part<T: DeserializeOwned>(value: &Value, path: &str) -> Result<T, Ve
     })
 }
 
-/// Parses the text of a file: as JSON if its name ends in `.json`, and otherwise as YAML.
+/// Parses the text of a file: as JSON if its name ends in `.json`, and otherwise as JSON or YAML.
 ///
 /// # Errors
 /// Returns the syntax error and its location.
@@ -82,7 +82,10 @@ pub fn parse_document(file: &str, text: &str) -> Result<Value, InputError> {
     if file.to_ascii_lowercase().ends_with(".json") {
         json::parse(text).map_err(|what| InputError::Json { file, what })
     } else {
-        yaml::parse(text).map_err(|what| InputError::Yaml { file, what })
+        // YAML alone would not do for standard input: libyaml rejects the surrogate pairs with which Python escapes an emoji.
+        json::parse(text)
+            .or_else(|_| yaml::parse(text))
+            .map_err(|what| InputError::Yaml { file, what })
     }
 }
 
@@ -144,6 +147,12 @@ mod tests {
         ] {
             assert_eq!(parse_document(file, text).unwrap(), expected);
         }
+    }
+
+    #[test]
+    fn json_on_standard_input_may_have_surrogate_pairs() {
+        let value = parse_document("-", r#""\ud83d\udea2""#).unwrap();
+        assert_eq!(value.text(), Some("🚢"));
     }
 
     #[test]

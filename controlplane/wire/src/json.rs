@@ -84,7 +84,31 @@ impl Value {
 /// # Errors
 /// Fails if the value is nested more deeply than [`parse`] allows.
 pub fn from_serde(value: &serde_json::Value) -> Result<Value, String> {
-    parse(&value.to_string())
+    convert(value, 0)
+}
+
+fn convert(value: &serde_json::Value, depth: usize) -> Result<Value, String> {
+    use serde_json::Value as Json;
+
+    if depth > MAX_NESTING_DEPTH {
+        return Err(format!("more than {MAX_NESTING_DEPTH} levels of nesting"));
+    }
+    Ok(match value {
+        Json::Null => Value::Null,
+        Json::Bool(flag) => Value::Bool(*flag),
+        Json::Number(number) => Value::Number(number.to_string()),
+        Json::String(text) => Value::Text(text.clone()),
+        Json::Array(items) => {
+            let items = items.iter().map(|item| convert(item, depth + 1));
+            Value::List(items.collect::<Result<_, _>>()?)
+        }
+        Json::Object(fields) => {
+            let fields = fields
+                .iter()
+                .map(|(name, field)| Ok((name.clone(), convert(field, depth + 1)?)));
+            Value::Members(fields.collect::<Result<_, String>>()?)
+        }
+    })
 }
 
 /// Parses a file that contains one value.
@@ -94,10 +118,10 @@ pub fn from_serde(value: &serde_json::Value) -> Result<Value, String> {
 pub fn parse(text: &str) -> Result<Value, String> {
     let parsed = jsonc_parser::parse_to_ast(text, &CollectOptions::default(), &SYNTAX);
     let value = parsed.map_err(|error| error.to_string())?.value;
-    convert(value.ok_or("it contains no value")?, 0)
+    from_ast(value.ok_or("it contains no value")?, 0)
 }
 
-fn convert(value: ast::Value<'_>, depth: usize) -> Result<Value, String> {
+fn from_ast(value: ast::Value<'_>, depth: usize) -> Result<Value, String> {
     if depth > MAX_NESTING_DEPTH {
         return Err(format!("more than {MAX_NESTING_DEPTH} levels of nesting"));
     }
@@ -110,14 +134,14 @@ fn convert(value: ast::Value<'_>, depth: usize) -> Result<Value, String> {
             let items = array
                 .elements
                 .into_iter()
-                .map(|item| convert(item, depth + 1));
+                .map(|item| from_ast(item, depth + 1));
             Value::List(items.collect::<Result<_, _>>()?)
         }
         ast::Value::Object(object) => {
             let fields = object
                 .properties
                 .into_iter()
-                .map(|field| Ok((field.name.into_string(), convert(field.value, depth + 1)?)));
+                .map(|field| Ok((field.name.into_string(), from_ast(field.value, depth + 1)?)));
             Value::Members(fields.collect::<Result<_, String>>()?)
         }
     })
@@ -129,6 +153,16 @@ mod tests {
 
     fn number(text: &str) -> Value {
         Value::Number(text.to_owned())
+    }
+
+    #[test]
+    fn a_converted_value_equals_the_parsed_one_and_has_the_same_depth_limit() {
+        let mut value = serde_json::json!({"a": [1.5, -2, null, true], "b": "\"c\""});
+        for _ in 0..2 * MAX_NESTING_DEPTH {
+            assert_eq!(from_serde(&value).ok(), parse(&value.to_string()).ok());
+            value = serde_json::json!([value]);
+        }
+        assert!(from_serde(&value).is_err());
     }
 
     #[test]
