@@ -15,7 +15,9 @@ pub fn prompt(question: &str) -> Result<Option<bool>, Error> {
     eprint!("{question} [y/N] ");
 
     let mut answer = String::new();
-    io::stdin().read_line(&mut answer)?;
+    io::stdin()
+        .read_line(&mut answer)
+        .map_err(anyhow::Error::from)?;
     Ok(Some(matches!(
         answer.trim().to_lowercase().as_str(),
         "y" | "yes"

@@ -3,6 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use bytesize::ByteSize;
+
 use super::{Health, Kind, Row};
 use crate::ClusterState;
 use crate::state::document::DocumentKind;
@@ -35,7 +37,7 @@ impl Limit {
     fn show(self, amount: usize) -> String {
         match self {
             Self::Count(_) => amount.to_string(),
-            Self::Bytes(_) => format!("{:.1} MiB", amount as f64 / f64::from(1 << 20)),
+            Self::Bytes(_) => ByteSize(amount as u64).to_string(),
         }
     }
 }

@@ -35,7 +35,7 @@ pub(super) async fn run(connection: &Connection, logs: &Logs) -> Result<(), Erro
             && response.table.is_none()
             && !response.is_last()
         {
-            progress.set_position(response.scanned_bytes().unsigned_abs());
+            progress.set_position(response.scanned_bytes());
             continue;
         }
         // This erases the progress line.
