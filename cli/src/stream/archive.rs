@@ -1,5 +1,6 @@
 //! Sends and receives archives over a stream, with file I/O on a dedicated thread.
 
+use std::collections::VecDeque;
 use std::io::{self, Read, Write};
 
 use roadstead_base::error::Error;
@@ -8,7 +9,7 @@ use roadstead_client::proto::stream::to_agent::Message as ToThere;
 use roadstead_client::proto::stream::to_client::Message;
 use tokio::sync::{mpsc, oneshot};
 
-use super::{CHUNK, Sender, Stream, failure};
+use super::{CHUNK, Receiver, Sender, Stream, failure};
 
 /// Maximum number of received chunks waiting to be written.
 const QUEUE: usize = 4;
@@ -20,26 +21,17 @@ pub(crate) async fn take<T: Send + 'static>(
 ) -> Result<T, Error> {
     let Stream {
         sender: _open,
-        mut receiver,
+        receiver,
         ..
     } = stream;
     let (pieces, archive) = mpsc::channel(QUEUE);
-    let taken = aside(move || read(Incoming::new(archive)));
-    let received = async move {
-        let mut warnings = Vec::new();
-        loop {
-            match receiver.next().await? {
-                // If the reader has stopped, it reports its own error.
-                Message::Data(data) => drop(pieces.send(data).await),
-                Message::ErrorData(line) => {
-                    warnings.push(String::from_utf8_lossy(&line).into_owned());
-                }
-                Message::End(end) => return failure(end).map_or(Ok(warnings), Err),
-                Message::Join(_) | Message::Opened(_) | Message::EndOfData(_) => {}
-            }
-        }
-    };
-    let (warnings, taken) = tokio::try_join!(received, taken)?;
+    let taken = aside(move || {
+        read(Incoming {
+            pieces: archive,
+            piece: VecDeque::new(),
+        })
+    });
+    let (warnings, taken) = tokio::try_join!(receive(receiver, Some(pieces)), taken)?;
     print_warnings(&warnings);
     Ok(taken)
 }
@@ -50,9 +42,7 @@ pub(crate) async fn give<T: Send + 'static>(
     write: impl FnOnce(Outgoing) -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
     let Stream {
-        sender,
-        mut receiver,
-        ..
+        sender, receiver, ..
     } = stream;
     // Keep the stream open until the peer has written everything.
     let _open = sender.clone();
@@ -61,24 +51,26 @@ pub(crate) async fn give<T: Send + 'static>(
         sender.send_blocking(ToThere::EndOfData(EndOfData {}));
         Ok(given)
     });
-    let received = async move {
-        let mut warnings = Vec::new();
-        loop {
-            match receiver.next().await? {
-                Message::ErrorData(line) => {
-                    warnings.push(String::from_utf8_lossy(&line).into_owned());
-                }
-                Message::End(end) => return failure(end).map_or(Ok(warnings), Err),
-                Message::Join(_)
-                | Message::Opened(_)
-                | Message::Data(_)
-                | Message::EndOfData(_) => {}
-            }
-        }
-    };
-    let (warnings, given) = tokio::try_join!(received, given)?;
+    let (warnings, given) = tokio::try_join!(receive(receiver, None), given)?;
     print_warnings(&warnings);
     Ok(given)
+}
+
+/// Passes the peer's data to `pieces` until the stream ends, and returns the peer's warnings.
+async fn receive(
+    mut receiver: Receiver,
+    pieces: Option<mpsc::Sender<Vec<u8>>>,
+) -> Result<Vec<String>, Error> {
+    let mut warnings = Vec::new();
+    loop {
+        match receiver.next().await? {
+            // If the reader has stopped, it reports its own error.
+            Message::Data(data) if let Some(pieces) = &pieces => drop(pieces.send(data).await),
+            Message::ErrorData(line) => warnings.push(String::from_utf8_lossy(&line).into_owned()),
+            Message::End(end) => return failure(end).map_or(Ok(warnings), Err),
+            Message::Join(_) | Message::Opened(_) | Message::Data(_) | Message::EndOfData(_) => {}
+        }
+    }
 }
 
 /// Prints warnings about anything that the copy did not preserve.
@@ -102,32 +94,17 @@ async fn aside<T: Send + 'static>(
 #[derive(Debug)]
 pub(crate) struct Incoming {
     pieces: mpsc::Receiver<Vec<u8>>,
-    piece: Vec<u8>,
-    read: usize,
-}
-
-impl Incoming {
-    fn new(pieces: mpsc::Receiver<Vec<u8>>) -> Self {
-        let piece = Vec::new();
-        Self {
-            pieces,
-            piece,
-            read: 0,
-        }
-    }
+    piece: VecDeque<u8>,
 }
 
 impl Read for Incoming {
     fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
-        while self.read == self.piece.len() {
-            match self.pieces.blocking_recv() {
-                Some(piece) => (self.piece, self.read) = (piece, 0),
-                None => return Ok(0),
-            }
+        while self.piece.is_empty()
+            && let Some(piece) = self.pieces.blocking_recv()
+        {
+            self.piece = piece.into();
         }
-        let read = (&self.piece[self.read..]).read(to)?;
-        self.read += read;
-        Ok(read)
+        self.piece.read(to)
     }
 }
 

@@ -46,20 +46,10 @@ pub(crate) async fn last_lines(
     };
     let chunks: Vec<LogChunk> = timeout(TIMEOUT, Box::pin(read)).await.ok()??;
 
+    // Colour codes would be shown as escaped text.
     let lines = chunks
         .iter()
-        .map(|chunk| without_colours(chunk.message().trim_end()));
+        .map(|chunk| console::strip_ansi_codes(chunk.message().trim_end()));
     let lines = String::from_iter(lines.map(|line| format!("\n  {}", terminal::line(&line))));
     (!lines.is_empty()).then(|| format!("last log lines of {service} (task {task:.8}):{lines}"))
-}
-
-/// Drops the colour codes of a log line, which would be shown as escaped text.
-fn without_colours(line: &str) -> String {
-    let mut parts = line.split("\x1b[");
-    let first = parts.next().unwrap_or_default().to_owned();
-    parts.fold(first, |text, part| {
-        let rest = part
-            .trim_start_matches(|character: char| character.is_ascii_digit() || character == ';');
-        text + rest.strip_prefix('m').unwrap_or(part)
-    })
 }

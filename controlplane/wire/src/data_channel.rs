@@ -4,7 +4,6 @@
 //! See `message/clientmessage.go` and `message/messageparser.go` in amazon-ssm-agent's session-manager-plugin.
 
 use ring::digest;
-use ring::rand::{SecureRandom as _, SystemRandom};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -98,9 +97,7 @@ fn text_of(id: [u8; 16]) -> String {
 }
 
 fn write(kind: &str, sequence: i64, at: u64, payload_type: u32, payload: &[u8]) -> Vec<u8> {
-    let mut id = [0; 16];
-    // Ids only need to be distinct. If randomness fails, the sequence number still identifies the message.
-    let _ = SystemRandom::new().fill(&mut id);
+    let id: [u8; 16] = rand::random();
     let mut frame = Vec::with_capacity(HEADER + payload.len());
     frame.extend(DECLARED_HEADER_LENGTH.to_be_bytes());
     frame.extend(format!("{kind:<32}").into_bytes());

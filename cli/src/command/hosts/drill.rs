@@ -9,7 +9,7 @@ mod restore;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use roadstead_base::connection::{Connection, every_page};
+use roadstead_base::connection::Connection;
 use roadstead_base::context::Globals;
 use roadstead_base::error::Error;
 use roadstead_base::{config, confirm};
@@ -17,21 +17,18 @@ use roadstead_client::proto::console::{
     DescribeTrafficRequest, DrillReceipt, InspectHostsRequest, RecordDrillRequest, RoleReport,
     console_rpc, drills_rpc,
 };
-use roadstead_client::proto::ecs::{
-    DescribeServicesRequest, ListServicesRequest, ListTasksRequest, Service, ecs_rpc,
-};
+use roadstead_client::proto::ecs::{ListTasksRequest, Service, ecs_rpc};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::{cluster, role_reports};
+use crate::command::deploy::service;
 use crate::views;
 use crate::views::arn::last_part;
 use plan::{Fault, Step, Victim};
 
 /// How long the cluster must stay healthy. The load balancers report their counters during this time.
 const SETTLE: Duration = Duration::from_secs(3);
-/// The maximum number of services per DescribeServices call.
-const SERVICES_AT_ONCE: usize = 10;
 const DEFAULT_LIMIT: &str = "2m";
 
 #[derive(Debug, clap::Args)]
@@ -234,30 +231,9 @@ pub(super) async fn services(
     connection: &Connection,
     cluster: Option<String>,
 ) -> Result<Vec<Service>, Error> {
-    let arns = every_page(async |next_token| {
-        let request = ListServicesRequest {
-            cluster: cluster.clone(),
-            next_token,
-            ..Default::default()
-        };
-        let page = connection.call(ecs_rpc::ListServices, &request).await?;
-        Ok((page.service_arns, page.next_token))
-    });
-    let mut services = Vec::new();
-    for some in arns.await?.chunks(SERVICES_AT_ONCE) {
-        let request = DescribeServicesRequest {
-            cluster: cluster.clone(),
-            services: some.to_vec(),
-            ..Default::default()
-        };
-        services.extend(
-            connection
-                .call(ecs_rpc::DescribeServices, &request)
-                .await?
-                .services,
-        );
-    }
-    Ok(services)
+    let connection = connection.to_cluster(cluster);
+    let arns = service::arns(&connection).await?;
+    Ok(service::describe(&connection, &arns).await?.services)
 }
 
 async fn carry_out(
