@@ -180,21 +180,17 @@ impl Orders {
     }
 }
 
+/// Returns the connection to an account's CA, and the account's session there.
 async fn connect(
     sealing: &Sealing,
     account: &Account,
     retry_after: &RetryAfter,
-) -> Result<Client, Failure> {
+) -> Result<(Client, instant_acme::Account), Failure> {
     let key = sealing.open(Account::NAME, &account.key).await?;
-    let (ca_bundle, url) = (account.ca_bundle.as_deref(), Some(account.url.clone()));
-    Ok(Client::connect(
-        &account.directory,
-        ca_bundle,
-        &key,
-        url,
-        retry_after.clone(),
-    )
-    .await?)
+    let ca_bundle = account.ca_bundle.as_deref();
+    let client = Client::new(&account.directory, ca_bundle, retry_after.clone()).await?;
+    let session = client.account(&account.url, key).await?;
+    Ok((client, session))
 }
 
 fn method(state: &ClusterState, order: &Order) -> Result<Method, String> {

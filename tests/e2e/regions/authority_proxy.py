@@ -46,6 +46,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         content = response.read()
         if self.path == "/dir":
             content = json.dumps(json.loads(content) | {"renewalInfo": f"https://127.0.0.1:{PORT}/renewal"}).encode()
+        if self.path == "/order-plz" and response.status == 201 and "replaces" in payload:
+            content = json.dumps(json.loads(content) | {"replaces": payload["replaces"]}).encode()
         headers = [header for header in response.getheaders() if header[0].lower() not in ("content-length", "transfer-encoding")]
         return self.reply(response.status, headers, content)
 

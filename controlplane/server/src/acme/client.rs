@@ -1,29 +1,30 @@
-//! An ACME (RFC 8555) client that signs requests with ES256. Error messages are written for the operator.
+//! The HTTP client through which `instant_acme` reaches a CA. Error messages are written for the operator.
+//!
+//! It stays on the directory's host, limits the size of responses, and records `Retry-After`.
 
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use http::header::{CONTENT_TYPE, LOCATION};
+use bytes::Bytes;
+use http::header::RETRY_AFTER;
+use http::{Request, StatusCode, Uri};
+use http_body_util::BodyExt as _;
+use instant_acme::{
+    Account, AccountBuilder, BodyWrapper, BytesResponse, Error, HttpClient, Key, NewAccount,
+};
 use parking_lot::Mutex;
-use reqwest::{Response, StatusCode, Url};
-use ring::rand::SystemRandom;
-use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING as ES256, EcdsaKeyPair, KeyPair as _};
+use reqwest::{Response, Url};
 use roadstead_client::delivery::retry_after;
 use roadstead_client::http::Trust;
 use roadstead_core::Timestamp;
-use serde_json::{Value, json};
-use sha2::{Digest as _, Sha256};
+use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
+use serde_json::Value;
 
 use crate::clock;
 use crate::webhook::{self, body_of, failed};
 
 const DEADLINE: Duration = Duration::from_secs(10);
-/// A CA may reject any nonce, and sends a new one with the error.
-const MAX_NONCES: usize = 10;
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const MAX_PAUSE: Duration = Duration::from_secs(3);
 /// An attempt has two minutes, and the next one starts with a new order.
 const MAX_REQUESTED_PAUSE: Duration = Duration::from_secs(30);
 /// Let's Encrypt's longest rate limits last a week.
@@ -50,7 +51,7 @@ impl RetryAfter {
     }
 }
 
-/// Why a signed request failed.
+/// Why a request failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RequestError {
     /// The authority has no record of the account, for example because it was reinstalled.
@@ -94,37 +95,44 @@ impl From<String> for RequestError {
     }
 }
 
-impl From<RequestError> for String {
-    fn from(error: RequestError) -> Self {
-        error.to_string()
+impl From<Error> for RequestError {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Other(cause) => match cause.downcast::<Self>() {
+                Ok(error) => *error,
+                Err(cause) => Self::Other(cause.to_string()),
+            },
+            // The `error` field of an order or a challenge.
+            Error::Api(problem) => {
+                let detail = problem.detail.as_deref().unwrap_or("no reason");
+                Self::Other(format!("the authority says: {detail}"))
+            }
+            error => Self::Other(error.to_string()),
+        }
     }
 }
 
-/// A session with a CA.
+/// A connection to a CA. Keys are in PKCS #8.
+#[derive(Clone)]
 pub(crate) struct Client {
     http: reqwest::Client,
-    directory_url: Url,
-    directory: Value,
-    key: EcdsaKeyPair,
-    /// The URL of the account, once there is one.
-    account: Option<String>,
-    nonce: Option<String>,
+    directory: Url,
     retry_after: RetryAfter,
 }
 
 impl Client {
-    /// Reads the directory. `key` is the account's, in PKCS #8.
-    pub(crate) async fn connect(
+    pub(crate) async fn new(
         directory: &str,
         ca_bundle: Option<&str>,
-        key: &[u8],
-        account: Option<String>,
         retry_after: RetryAfter,
     ) -> Result<Self, String> {
-        let directory_url = webhook::check(directory)?;
-        if directory_url.scheme() != "https" {
+        let mut directory = webhook::check(directory)?;
+        directory.set_fragment(None);
+        if directory.scheme() != "https" {
             return Err("the URL of a directory must begin with https://".to_owned());
         }
+        check_uri(directory.as_str())?;
+
         let trust = match ca_bundle {
             Some(pem) => {
                 let roots = reqwest::Certificate::from_pem_bundle(pem.as_bytes()).ok();
@@ -133,188 +141,134 @@ impl Client {
             }
             None => Trust::Host,
         };
-        let http = webhook::client(&directory_url, trust)
-            .await?
-            .timeout(DEADLINE);
-        let http = http.build().map_err(failed)?;
-        let response = http.get(directory_url.clone()).send().await;
-        let response = response.inspect(|response| retry_after.record(response));
-        let response = response.and_then(Response::error_for_status);
-        let directory = parse(&body_of(response.map_err(failed)?).await?)?;
-        let key = EcdsaKeyPair::from_pkcs8(&ES256, key, &SystemRandom::new());
-        let key = key.map_err(|error| format!("the account's key cannot be read: {error}"))?;
+        let http = webhook::client(&directory, trust).await?.timeout(DEADLINE);
         Ok(Self {
-            http,
-            directory_url,
+            http: http.build().map_err(failed)?,
             directory,
-            key,
-            account,
-            nonce: None,
             retry_after,
         })
     }
 
-    /// Returns the URL of the terms to which an account must agree.
-    pub(crate) fn terms(&self) -> Option<&str> {
-        self.directory["meta"]["termsOfService"].as_str()
+    /// Creates an account, and returns its URL and its key.
+    pub(crate) async fn register(
+        &self,
+        email: Option<&str>,
+        agrees_to_terms: bool,
+    ) -> Result<(String, Vec<u8>), RequestError> {
+        if !agrees_to_terms {
+            let response = self.http.get(self.directory.clone()).send().await;
+            let directory = json(&body_of(response.map_err(failed)?).await?);
+            if let Some(terms) = directory["meta"]["termsOfService"].as_str() {
+                let message = format!("read the terms at {terms:?}, and pass --agree-to-terms");
+                return Err(message.into());
+            }
+        }
+
+        let contact = email.map(|address| format!("mailto:{address}"));
+        let contact = contact.as_deref();
+        let request = NewAccount {
+            contact: contact.as_slice(),
+            terms_of_service_agreed: agrees_to_terms,
+            only_return_existing: false,
+        };
+        let directory = self.directory.to_string();
+        let (account, credentials) = self.builder().create(&request, directory, None).await?;
+        let key = credentials.private_key().secret_pkcs8_der().to_vec();
+        Ok((account.id().to_owned(), key))
     }
 
-    pub(super) fn has_renewal_information(&self) -> bool {
-        self.directory["renewalInfo"].is_string()
+    /// Registers a key again, and agrees to the terms as its first registration did. If the key has an account by now, that one is
+    /// returned (RFC 8555, 7.3.1).
+    pub(super) async fn register_again(&self, key: Vec<u8>) -> Result<Account, RequestError> {
+        let key = PrivatePkcs8KeyDer::from(key);
+        let key = (
+            Key::from_pkcs8_der(key.clone_key())?,
+            PrivateKeyDer::Pkcs8(key),
+        );
+        let directory = self.directory.to_string();
+        Ok(self.builder().create_from_key(key, directory).await?.0)
     }
 
-    /// Reads the renewal information of the certificate with this ID (RFC 9773 4.1).
-    pub(super) async fn renewal_information(&self, id: &str) -> Result<Value, String> {
-        let base = member(&self.directory, "renewalInfo")?.trim_end_matches('/');
-        let request = self.http.get(self.own(&format!("{base}/{id}"))?);
-        let response = request.send().await.map_err(failed)?;
+    /// Reads the directory, and returns the existing account at `url`.
+    pub(super) async fn account(&self, url: &str, key: Vec<u8>) -> Result<Account, RequestError> {
+        let key = PrivatePkcs8KeyDer::from(key);
+        let directory = self.directory.to_string();
+        let account = self.builder().from_parts(url.to_owned(), key, directory);
+        Ok(account.await?)
+    }
+
+    fn builder(&self) -> AccountBuilder {
+        Account::builder_with_http(Box::new(self.clone()))
+    }
+
+    async fn send(
+        self,
+        request: Request<BodyWrapper<Bytes>>,
+    ) -> Result<BytesResponse, RequestError> {
+        let (request, body) = request.into_parts();
+        let url = self.own(&request.uri.to_string())?;
+        let is_directory = url == self.directory;
+        let Ok(body) = body.collect().await;
+        let outgoing = self.http.request(request.method, url);
+        let outgoing = outgoing.headers(request.headers).body(body.to_bytes());
+        let response = outgoing.send().await.map_err(failed)?;
         self.retry_after.record(&response);
-        parse(&body_of(response.error_for_status().map_err(failed)?).await?)
-    }
 
-    /// Creates an account or order and returns its URL. `what` is the endpoint's key in the ACME directory.
-    pub(crate) async fn create(
-        &mut self,
-        what: &str,
-        payload: Value,
-    ) -> Result<String, RequestError> {
-        let url = member(&self.directory, what)?.to_owned();
-        let response = self.post(&url, Some(payload)).await?;
-        header(&response, LOCATION.as_str())
-            .ok_or_else(|| RequestError::Other(format!("the answer to {what} has no Location")))
-    }
+        let (mut parts, ()) = http::Response::new(()).into_parts();
+        parts.status = response.status();
+        parts.headers.clone_from(response.headers());
+        // The library panics if this header is huge, and discards renewal information that comes without it.
+        let pause = retry_after(&parts.headers, SystemTime::now(), MAX_REQUESTED_PAUSE);
+        let seconds = pause.unwrap_or_default().as_secs();
+        parts.headers.insert(RETRY_AFTER, seconds.into());
 
-    /// Registers the same key again, and returns the URL of its account. If the key has an account by now, that one is returned (7.3.1).
-    pub(super) async fn register_again(&mut self) -> Result<String, RequestError> {
-        self.account = None;
-        // The first registration failed unless the operator agreed to the terms, or there were none.
-        let payload = json!({"termsOfServiceAgreed": true});
-        let url = self.create("newAccount", payload).await?;
-        self.account = Some(url.clone());
-        Ok(url)
-    }
-
-    pub(super) async fn download(&mut self, url: &str) -> Result<Vec<u8>, String> {
-        body_of(self.post(url, None).await?).await
-    }
-
-    pub(super) async fn get(&mut self, url: &str) -> Result<Value, String> {
-        parse(&self.download(url).await?)
-    }
-
-    /// Polls an order or authorization until the CA accepts it. The caller must apply a timeout.
-    pub(super) async fn accepted(&mut self, url: &str) -> Result<Value, String> {
-        let mut pause = FIRST_PAUSE;
-        loop {
-            let object = self.get(url).await?;
-            match member(&object, "status")? {
-                "pending" | "processing" => {
-                    let requested = self.retry_after.remaining().unwrap_or_default();
-                    tokio::time::sleep(requested.clamp(pause, MAX_REQUESTED_PAUSE)).await;
-                }
-                "ready" | "valid" => return Ok(object),
-                status => {
-                    let mut parts = list(&object, "challenges").iter().chain([&object]);
-                    let why = parts.find_map(|part| part["error"]["detail"].as_str());
-                    return Err(format!("the authority says: {}", why.unwrap_or(status)));
-                }
-            }
-            pause = (pause * 2).min(MAX_PAUSE);
+        let body = body_of(response).await?;
+        let document = json(&body);
+        // The library repeats a request whose nonce was rejected.
+        if !parts.status.is_success() && document["type"] != "urn:ietf:params:acme:error:badNonce" {
+            return Err(RequestError::from_problem(parts.status, &document));
         }
-    }
-
-    /// Sends a signed request. Without a payload, it is a POST-as-GET.
-    pub(super) async fn post(
-        &mut self,
-        url: &str,
-        payload: Option<Value>,
-    ) -> Result<Response, RequestError> {
-        for _ in 0..MAX_NONCES {
-            let nonce = self.take_nonce().await?;
-            let request = self.http.post(self.own(url)?);
-            let request = request.header(CONTENT_TYPE, "application/jose+json");
-            let request = request.body(self.sign(url, &nonce, payload.as_ref())?);
-            let response = request.send().await.map_err(failed)?;
-            self.nonce = header(&response, "replay-nonce");
-            self.retry_after.record(&response);
-            let status = response.status();
-            if status.is_success() {
-                return Ok(response);
-            }
-            // A proxy in front of the CA may not return JSON, which leaves only the status code.
-            let problem = parse(&body_of(response).await?).unwrap_or_default();
-            if problem["type"] != "urn:ietf:params:acme:error:badNonce" {
-                return Err(RequestError::from_problem(status, &problem));
-            }
+        if is_directory {
+            let nonce_url = document["newNonce"].as_str();
+            check_uri(nonce_url.ok_or_else(|| "the URL is not an ACME directory".to_owned())?)?;
         }
-        Err(RequestError::Other(format!(
-            "the authority has refused {MAX_NONCES} nonces"
-        )))
-    }
-
-    /// Returns the key authorization for a challenge token (8.1).
-    pub(super) fn key_authorization(&self, token: &str) -> String {
-        format!("{token}.{}", encode(Sha256::digest(self.jwk().to_string())))
+        let body = Box::new(Bytes::from(body));
+        Ok(BytesResponse { parts, body })
     }
 
     /// Rejects a URL on another host, whose addresses have not been checked.
     fn own(&self, url: &str) -> Result<Url, String> {
         let parsed = Url::parse(url).ok();
-        let own = parsed.filter(|url| url.origin() == self.directory_url.origin());
+        let own = parsed.filter(|url| url.origin() == self.directory.origin());
         own.ok_or_else(|| {
             format!("the authority names {url}, which is not on its directory's host")
         })
     }
+}
 
-    async fn take_nonce(&mut self) -> Result<String, String> {
-        if let Some(nonce) = self.nonce.take() {
-            return Ok(nonce);
-        }
-        let url = self.own(member(&self.directory, "newNonce")?)?;
-        let response = self.http.head(url).send().await.map_err(failed)?;
-        self.retry_after.record(&response);
-        header(&response, "replay-nonce").ok_or_else(|| "the authority gives no nonce".to_owned())
-    }
-
-    /// The fields are in the order required for a thumbprint (RFC 7638 3.2).
-    fn jwk(&self) -> Value {
-        let (x, y) = self.key.public_key().as_ref()[1..].split_at(32);
-        json!({"crv": "P-256", "kty": "EC", "x": encode(x), "y": encode(y)})
-    }
-
-    fn sign(&self, url: &str, nonce: &str, payload: Option<&Value>) -> Result<String, String> {
-        let mut protected = json!({"alg": "ES256", "nonce": nonce, "url": url});
-        match &self.account {
-            Some(account) => protected["kid"] = json!(account),
-            None => protected["jwk"] = self.jwk(),
-        }
-        let protected = encode(protected.to_string());
-        let payload = encode(payload.map(Value::to_string).unwrap_or_default());
-        let signed = format!("{protected}.{payload}");
-        let signature = self.key.sign(&SystemRandom::new(), signed.as_bytes());
-        let signature = encode(signature.map_err(|_| "cannot generate random numbers")?);
-        Ok(json!({"protected": protected, "payload": payload, "signature": signature}).to_string())
+impl HttpClient for Client {
+    fn request(
+        &self,
+        request: Request<BodyWrapper<Bytes>>,
+    ) -> Pin<Box<dyn Future<Output = Result<BytesResponse, Error>> + Send>> {
+        let response = self.clone().send(request);
+        Box::pin(async move {
+            let response = response.await;
+            response.map_err(|error| Error::Other(Box::new(error)))
+        })
     }
 }
 
-pub(super) fn encode(bytes: impl AsRef<[u8]>) -> String {
-    URL_SAFE_NO_PAD.encode(bytes)
+/// The library panics if the URL of the directory or of `newNonce` is malformed.
+fn check_uri(text: &str) -> Result<(), String> {
+    let uri = text.parse::<Uri>().map(drop);
+    uri.map_err(|error| format!("{text:.200} is not a valid URL: {error}"))
 }
 
-pub(super) fn member<'a>(object: &'a Value, name: &str) -> Result<&'a str, String> {
-    let text = object[name].as_str();
-    text.ok_or_else(|| format!("the authority's answer has no {name}"))
+/// Returns null unless the body is JSON. It may be a certificate, or an error page from a proxy.
+fn json(body: &[u8]) -> Value {
+    serde_json::from_slice(body).unwrap_or_default()
 }
 
-pub(super) fn list<'a>(object: &'a Value, name: &str) -> &'a [Value] {
-    object[name].as_array().map_or(&[], Vec::as_slice)
-}
-
-fn parse(body: &[u8]) -> Result<Value, String> {
-    serde_json::from_slice(body)
-        .map_err(|error| format!("the authority's answer is not JSON: {error}"))
-}
-
-fn header(response: &Response, name: &str) -> Option<String> {
-    Some(response.headers().get(name)?.to_str().ok()?.to_owned())
-}
+#[cfg(test)]
+mod tests;

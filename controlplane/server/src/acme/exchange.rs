@@ -2,20 +2,28 @@
 
 use std::time::Duration;
 
+use instant_acme::{
+    AuthorizationStatus, ChallengeStatus, ChallengeType, Identifier, NewOrder, OrderStatus,
+    RetryPolicy,
+};
 use rcgen::{CertificateParams, DistinguishedName};
 use roadstead_core::Timestamp;
 use roadstead_core::state::document::acme::{Account, Challenge, Method, Order};
-use serde_json::json;
 use tokio::time::timeout;
 use tracing::warn;
 
-use super::client::{Client, RequestError, RetryAfter, encode, list, member};
+use super::client::{Client, RequestError, RetryAfter};
 use super::{Failure, Orders, connect, renewal, told};
 use crate::leader::LeaderTerm;
 use crate::store::document;
 
 /// Timeout for challenges to reach the load balancers. A dead load balancer must not block a renewal.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(5);
+/// The attempt's own timeout ends the polling before this policy does.
+const POLLING: RetryPolicy = RetryPolicy::new()
+    .initial_delay(Duration::from_millis(100))
+    .backoff(1.3)
+    .timeout(Duration::from_mins(10));
 const MAX_TOKEN_LENGTH: usize = 128;
 /// Placed before the CA's error message, because long messages are truncated.
 const REGISTER: &str = "run `ctl certificate register` to create a new account";
@@ -29,65 +37,59 @@ impl Orders {
         leader_term: &LeaderTerm,
         retry_after: &RetryAfter,
     ) -> Result<Timestamp, Failure> {
-        let state = self.store.newest();
-        let account = Account::from_state(&state)?;
-        let mut client = connect(&self.sealing, &account, retry_after).await?;
-
-        let url = Box::pin(self.place(&mut client, &account, order)).await?;
-        let proven = self
-            .prove(&mut client, &url, order, method, leader_term)
-            .await;
-        proven.map_err(|why| format!("{}: {why}", method.name()))?;
+        let mut placed = Box::pin(self.place(order, retry_after)).await?;
+        let proof = Box::pin(self.prove(&mut placed, order, method, leader_term)).await;
+        proof.map_err(|why| format!("{}: {why}", method.name()))?;
 
         let key = roadstead_client::crypto::generate_key()?;
-        let mut wanted = CertificateParams::new(order.domains.clone())?;
-        wanted.distinguished_name = DistinguishedName::new();
-        let request = json!({"csr": encode(wanted.serialize_request(&key)?.der())});
-        let ready = client.accepted(&url).await?;
-        client
-            .post(member(&ready, "finalize")?, Some(request))
-            .await?;
-        let valid = client.accepted(&url).await?;
-        let chain = client.download(member(&valid, "certificate")?).await?;
-        self.keep(order, &chain, key.serialize_pem().as_bytes())
+        let mut parameters = CertificateParams::new(order.domains.clone())?;
+        parameters.distinguished_name = DistinguishedName::new();
+        let request = parameters.serialize_request(&key)?.der().to_vec();
+        let chain = Box::pin(finalize(&mut placed, &request)).await?;
+        self.keep(order, chain.as_bytes(), key.serialize_pem().as_bytes())
             .await
     }
 
-    /// Places the order and returns its URL. Registers again first if the authority has lost the account.
+    /// Places the order. Registers again first if the authority has lost the account.
     async fn place(
         &self,
-        client: &mut Client,
-        account: &Account,
         order: &Order,
-    ) -> Result<String, Failure> {
-        let identifier = |name: &String| json!({"type": "dns", "value": name});
-        let identifiers: Vec<_> = order.domains.iter().map(identifier).collect();
-        let payload = json!({"identifiers": identifiers});
+        retry_after: &RetryAfter,
+    ) -> Result<instant_acme::Order, Failure> {
+        let state = self.store.newest();
+        let account = Account::from_state(&state)?;
+        let (client, session) = connect(&self.sealing, &account, retry_after).await?;
+        let identifiers = Vec::from_iter(order.domains.iter().cloned().map(Identifier::Dns));
 
-        // Naming the predecessor exempts a renewal from rate limits. The authority rejects the name if it has not issued
-        // that certificate to this account, or if an interrupted attempt has already replaced it.
-        let predecessor = renewal::certificate_id(&self.store.newest(), order);
-        if let Some(id) = predecessor.filter(|_| client.has_renewal_information()) {
-            let renewal = json!({"identifiers": identifiers, "replaces": id});
-            if let placed @ (Ok(_) | Err(RequestError::Busy(_))) =
-                client.create("newOrder", renewal).await
-            {
+        // Naming the predecessor exempts a renewal from rate limits. This fails if the authority has no renewal information, if it
+        // has not issued that certificate to this account, or if an interrupted attempt has already replaced it.
+        if let Some(id) = renewal::certificate_id(&state, order) {
+            let request = NewOrder::new(&identifiers).replaces(id);
+            let placed = new_order(&session, &request).await;
+            if matches!(placed, Ok(_) | Err(RequestError::Busy(_))) {
                 return Ok(placed?);
             }
         }
 
-        let mut placed = client.create("newOrder", payload.clone()).await;
+        let request = NewOrder::new(&identifiers);
+        let mut placed = new_order(&session, &request).await;
         if matches!(placed, Err(RequestError::UnknownAccount(_))) {
-            Box::pin(self.register_again(client, account)).await?;
-            placed = client.create("newOrder", payload).await;
+            let session = Box::pin(self.register_again(&client, &account)).await?;
+            placed = new_order(&session, &request).await;
         }
         Ok(placed.map_err(order_failure)?)
     }
 
-    async fn register_again(&self, client: &mut Client, lost: &Account) -> Result<(), Failure> {
-        let url = client.register_again().await.map_err(|error| {
+    async fn register_again(
+        &self,
+        client: &Client,
+        lost: &Account,
+    ) -> Result<instant_acme::Account, Failure> {
+        let key = self.sealing.open(Account::NAME, &lost.key).await?;
+        let session = client.register_again(key).await.map_err(|error| {
             format!("the authority has lost the account, and registering again failed; {REGISTER}: {error}")
         })?;
+        let url = session.id().to_owned();
         warn!(
             account = url.as_str(),
             "the certificate authority lost the account; registered again, without a contact address"
@@ -101,50 +103,19 @@ impl Orders {
                 known
             }))
         });
-        stored.await.map(drop).map_err(told)
+        stored.await.map_err(told)?;
+        Ok(session)
     }
 
-    /// Completes the challenges for the pending authorizations of the order at `url`.
+    /// Completes the challenges for the pending authorizations of an order.
     async fn prove(
         &self,
-        client: &mut Client,
-        url: &str,
+        placed: &mut instant_acme::Order,
         order: &Order,
         method: Method,
         leader_term: &LeaderTerm,
     ) -> Result<(), Failure> {
-        let placed = client.get(url).await?;
-        let authorizations: Vec<String> = serde_json::from_value(placed["authorizations"].clone())?;
-        let (mut challenges, mut triggers) = (Vec::new(), Vec::new());
-        for url in &authorizations {
-            let authorization = client.get(url).await?;
-            if authorization["status"] != "pending" {
-                continue;
-            }
-            let mut offers = list(&authorization, "challenges").iter();
-            let offer = offers.find(|offer| offer["type"] == method.name());
-            let offer = offer.ok_or("the authority does not offer it")?;
-            let domain = member(&authorization["identifier"], "value")?.to_owned();
-            let token = member(offer, "token")?.to_owned();
-            // Validate the domain and token, because both become patterns in a listener rule.
-            let is_ordered = order
-                .domains
-                .iter()
-                .any(|name| name.trim_start_matches("*.") == domain);
-            if !is_ordered || !is_token(&token) {
-                return Err("the challenge has a malformed token, or is for another name".into());
-            }
-            let key_authorization = client.key_authorization(&token);
-            challenges.push(Challenge {
-                method,
-                domain,
-                token,
-                key_authorization,
-            });
-            if offer["status"] == "pending" {
-                triggers.push(member(offer, "url")?.to_owned());
-            }
-        }
+        let challenges = challenges(placed, &order.domains, method).await?;
         let published = self.change(order, |order| Order {
             challenges: challenges.clone(),
             ..order
@@ -159,13 +130,94 @@ impl Orders {
                 "not every load balancer has confirmed the challenges"
             );
         }
-        for url in &triggers {
-            client.post(url, Some(json!({}))).await?;
+        Ok(validate(placed, method).await?)
+    }
+}
+
+async fn new_order(
+    session: &instant_acme::Account,
+    request: &NewOrder<'_>,
+) -> Result<instant_acme::Order, RequestError> {
+    Ok(session.new_order(request).await?)
+}
+
+/// Returns the challenges that the load balancers must answer.
+async fn challenges(
+    placed: &mut instant_acme::Order,
+    domains: &[String],
+    method: Method,
+) -> Result<Vec<Challenge>, RequestError> {
+    let mut challenges = Vec::new();
+    let mut authorizations = placed.authorizations();
+    while let Some(authorization) = authorizations.next().await {
+        let mut authorization = authorization?;
+        if authorization.status != AuthorizationStatus::Pending {
+            continue;
         }
-        for url in &authorizations {
-            client.accepted(url).await?;
+        let offer = authorization.challenge(challenge_type(method));
+        let offer = offer.ok_or_else(|| "the authority does not offer it".to_owned())?;
+
+        // Validate the domain and token, because both become patterns in a listener rule.
+        let domain = offer.identifier().identifier.authorized(false).to_string();
+        let is_ordered = domains
+            .iter()
+            .any(|name| name.trim_start_matches("*.") == domain);
+        if !is_ordered || !is_token(&offer.token) {
+            let message = "the challenge has a malformed token, or is for another name";
+            return Err(message.to_owned().into());
         }
-        Ok(())
+        challenges.push(Challenge {
+            method,
+            domain,
+            token: offer.token.clone(),
+            key_authorization: offer.key_authorization().as_str().to_owned(),
+        });
+    }
+    Ok(challenges)
+}
+
+/// Asks the authority to check the challenges, and waits for its decision.
+async fn validate(placed: &mut instant_acme::Order, method: Method) -> Result<(), RequestError> {
+    let mut authorizations = placed.authorizations();
+    while let Some(authorization) = authorizations.next().await {
+        let mut authorization = authorization?;
+        if authorization.status == AuthorizationStatus::Pending
+            && let Some(mut offer) = authorization.challenge(challenge_type(method))
+            && offer.status == ChallengeStatus::Pending
+        {
+            offer.set_ready().await?;
+        }
+    }
+    if placed.poll_ready(&POLLING).await? == OrderStatus::Ready {
+        return Ok(());
+    }
+
+    // Let's Encrypt gives the reason only in the challenge that failed.
+    let mut authorizations = placed.authorizations();
+    while let Some(authorization) = authorizations.next().await {
+        let mut authorization = authorization?;
+        let offers = &authorization.refresh().await?.challenges;
+        if let Some(problem) = offers.iter().find_map(|offer| offer.error.clone()) {
+            return Err(instant_acme::Error::Api(problem).into());
+        }
+    }
+    Err("the authority says: invalid".to_owned().into())
+}
+
+/// Submits a certificate signing request, and returns the chain in PEM.
+async fn finalize(
+    placed: &mut instant_acme::Order,
+    request: &[u8],
+) -> Result<String, RequestError> {
+    placed.finalize_csr(request).await?;
+    Ok(placed.poll_certificate(&POLLING).await?)
+}
+
+fn challenge_type(method: Method) -> ChallengeType {
+    match method {
+        Method::Http => ChallengeType::Http01,
+        Method::TlsAlpn => ChallengeType::TlsAlpn01,
+        Method::Dns => ChallengeType::Dns01,
     }
 }
 
@@ -200,6 +252,7 @@ fn is_token(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use reqwest::StatusCode;
+    use serde_json::json;
 
     use super::*;
 

@@ -6,16 +6,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use instant_acme::{CertificateIdentifier, SuggestedWindow};
 use parking_lot::Mutex;
 use roadstead_core::state::document::DueTimes;
 use roadstead_core::state::document::acme::{Account, Order};
 use roadstead_core::{ClusterState, Timestamp};
-use serde_json::Value;
+use rustls::pki_types::CertificateDer;
 use sha2::{Digest as _, Sha256};
 use tracing::{debug, info, warn};
-use x509_parser::extensions::ParsedExtension;
 
-use super::client::{Client, RetryAfter, encode, member};
+use super::client::RetryAfter;
 use super::{Failure, connect, told};
 use crate::clock;
 use crate::jobs::{Job, Step};
@@ -66,22 +66,17 @@ pub(crate) fn job<'a>(store: &'a Store, sealing: &'a Sealing) -> Job<'a> {
 /// A failure is harmless, because the order keeps its renewal time.
 async fn check_all(store: &Store, sealing: &Sealing, names: &[String], next_checks: &NextChecks) {
     let retry_after = RetryAfter::default();
-    let client = async {
-        connect(
-            sealing,
-            &Account::from_state(&store.newest())?,
-            &retry_after,
-        )
-        .await
+    let connection = async {
+        let account = Account::from_state(&store.newest())?;
+        connect(sealing, &account, &retry_after).await
     };
-    let client = Box::pin(client).await.inspect_err(|error| {
+    let connection = Box::pin(connection).await.inspect_err(|error| {
         warn!(%error, "cannot read the certificate authority's renewal information");
     });
-    let client = client.ok().filter(Client::has_renewal_information);
 
     for name in names {
-        if let Some(client) = &client
-            && let Err(error) = Box::pin(check(store, client, name)).await
+        if let Ok((_, session)) = &connection
+            && let Err(error) = Box::pin(check(store, session, name)).await
         {
             debug!(certificate = name, %error, "no renewal information");
         }
@@ -91,16 +86,17 @@ async fn check_all(store: &Store, sealing: &Sealing, names: &[String], next_chec
     }
 }
 
-async fn check(store: &Store, client: &Client, name: &str) -> Result<(), Failure> {
+async fn check(store: &Store, session: &instant_acme::Account, name: &str) -> Result<(), Failure> {
     let state = store.newest();
     let order: Order = document::find(&state, name)?.ok_or("the order was deleted")?;
     let certificate = state.certificate(&order.certificate)?;
     let id = certificate_id(&state, &order).ok_or("the certificate names no issuer key")?;
-    let information = client.renewal_information(&id).await?;
+    let (information, _) = session.renewal_info(&id).await?;
 
     // Whatever the CA suggests, leave time to repeat a failed attempt.
     let lifetime = certificate.not_after.since(certificate.not_before);
-    let due = suggested_time(&information, &id)?.min(certificate.not_after.before(lifetime / 6));
+    let due = suggested_time(&information.suggested_window, &id.to_string())?;
+    let due = due.min(certificate.not_after.before(lifetime / 6));
     if due == order.due || order.due <= clock::now() {
         return Ok(());
     }
@@ -115,19 +111,16 @@ async fn check(store: &Store, client: &Client, name: &str) -> Result<(), Failure
     changed.await.map_err(told)?;
     info!(
         certificate = name,
-        explanation = information["explanationURL"].as_str(),
+        explanation = information.explanation_url.as_deref(),
         "the certificate authority has set the renewal time"
     );
     Ok(())
 }
 
 /// Picks a time in the suggested window. It depends only on the certificate, so each check of one window agrees.
-fn suggested_time(information: &Value, id: &str) -> Result<Timestamp, Failure> {
-    let time = |name| -> Result<Timestamp, Failure> {
-        let time: jiff::Timestamp = member(&information["suggestedWindow"], name)?.parse()?;
-        Ok(Timestamp(time.as_millisecond()))
-    };
-    let (start, end) = (time("start")?, time("end")?);
+fn suggested_time(window: &SuggestedWindow, id: &str) -> Result<Timestamp, Failure> {
+    let start = Timestamp(window.start.unix_timestamp() * 1000);
+    let end = Timestamp(window.end.unix_timestamp() * 1000);
     if end <= start {
         return Err("the suggested window is empty".into());
     }
@@ -138,23 +131,16 @@ fn suggested_time(information: &Value, id: &str) -> Result<Timestamp, Failure> {
 }
 
 /// Returns the ID under which the CA knows an order's current certificate (4.1).
-pub(super) fn certificate_id(state: &ClusterState, order: &Order) -> Option<String> {
+pub(super) fn certificate_id(
+    state: &ClusterState,
+    order: &Order,
+) -> Option<CertificateIdentifier<'static>> {
     if !order.issued || order.cluster_authority().is_some() {
         return None;
     }
     let leaf = pem::parse(&state.certificate(&order.certificate).ok()?.chain).ok()?;
-    let (_, leaf) = x509_parser::parse_x509_certificate(leaf.contents()).ok()?;
-    let issuer_key = leaf.extensions().iter().find_map(|extension| {
-        let ParsedExtension::AuthorityKeyIdentifier(issuer) = extension.parsed_extension() else {
-            return None;
-        };
-        issuer.key_identifier.as_ref()
-    })?;
-    Some(format!(
-        "{}.{}",
-        encode(issuer_key.0),
-        encode(leaf.raw_serial())
-    ))
+    let leaf = CertificateDer::from(leaf.into_contents());
+    CertificateIdentifier::try_from(&leaf).ok()
 }
 
 #[cfg(test)]
@@ -165,8 +151,9 @@ mod tests {
 
     #[test]
     fn certificates_are_spread_over_the_window() {
-        let window =
-            |start: &str, end: &str| json!({"suggestedWindow": {"start": start, "end": end}});
+        let window = |start: &str, end: &str| -> SuggestedWindow {
+            serde_json::from_value(json!({"start": start, "end": end})).unwrap()
+        };
         let hour = window("1970-01-01T02:00:00+01:00", "1970-01-01T02:00:00.000Z");
         let mut times =
             Vec::from_iter((0..100).map(|id| suggested_time(&hour, &id.to_string()).unwrap().0));
@@ -174,11 +161,7 @@ mod tests {
         assert!((3_600_000..3_900_000).contains(&times[0]), "{times:?}");
         assert!((6_900_000..7_200_000).contains(&times[99]), "{times:?}");
 
-        for invalid in [
-            json!({}),
-            window("1970-01-02T00:00:00Z", "1970-01-01T00:00:00Z"),
-        ] {
-            assert!(suggested_time(&invalid, "id").is_err());
-        }
+        let reversed = window("1970-01-02T00:00:00Z", "1970-01-01T00:00:00Z");
+        assert!(suggested_time(&reversed, "id").is_err());
     }
 }
