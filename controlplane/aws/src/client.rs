@@ -4,12 +4,17 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
+use ::http::Request;
+use bytes::Bytes;
+use reqsign_aws_v4::{RequestSigner, SSOCredentialProvider};
 use reqwest::{Url, redirect};
 use serde_json::Value as Json;
 
 use crate::api::{Api, Protocol};
-use crate::{Cache, Credentials, Error, Settings, http, signature, xml};
+use crate::chain::{self, Provider, Source};
+use crate::{Cache, Credentials, Error, Settings, http, xml};
 
+const NO_SOURCE: &str = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or `ec2_metadata` for an instance role";
 const MAX_PAGES: usize = 1000;
 const MAX_RETRIES: u32 = 5;
 const MAX_NETWORK_RETRIES: u32 = 2;
@@ -27,6 +32,8 @@ pub struct Client {
 struct Shared {
     settings: Settings,
     instance_role: Cache<Credentials>,
+    profile_credentials: Cache<Credentials>,
+    sso: SSOCredentialProvider,
     instance_region: tokio::sync::OnceCell<String>,
     https: OnceLock<reqwest::Client>,
     loopback: OnceLock<reqwest::Client>,
@@ -99,16 +106,33 @@ impl Client {
         if let Signer::Fixed(credentials) = &self.signer {
             return Ok(Credentials::clone(credentials));
         }
-        match (self.settings().static_credentials()?, self.settings().metadata) {
-            (Some(credentials), _) => Ok(credentials),
-            (None, Some(metadata)) => {
-                let cached = self.shared.instance_role.get(SystemTime::now(), metadata.role_credentials());
-                Ok(cached.await?.value)
+        let provider = match chain::select(self.settings())? {
+            Some(Source::Keys(credentials)) => return Ok(credentials),
+            Some(Source::Provider(provider)) => provider,
+            None => return Err(Error::NoCredentials(NO_SOURCE.to_owned())),
+        };
+        let cache = match provider {
+            Provider::Instance(_) => &self.shared.instance_role,
+            Provider::Role | Provider::Sso | Provider::Process(_) => {
+                &self.shared.profile_credentials
             }
-            (None, None) => Err(Error::NoCredentials(
-                "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or `ec2_metadata` for an instance role".to_owned(),
-            )),
-        }
+        };
+        let fetch = async {
+            let mut settings = self.settings().clone();
+            if matches!(provider, Provider::Role) {
+                settings = settings.with("AWS_REGION", &self.region().await?);
+            }
+            provider.fetch(settings, &self.shared.sso).await
+        };
+        Ok(cache.get(SystemTime::now(), Box::pin(fetch)).await?.value)
+    }
+
+    /// Returns whether a source of credentials is configured, without contacting it.
+    ///
+    /// # Errors
+    /// Fails if the keys or the profile cannot be used.
+    pub fn has_credentials(&self) -> Result<bool, Error> {
+        Ok(chain::select(self.settings())?.is_some())
     }
 
     /// Returns the configured region, or else the instance's.
@@ -200,25 +224,15 @@ impl Client {
     async fn send(&self, api: Api, operation: &str, input: &Json) -> Result<Json, Error> {
         let region = self.region().await?;
         let url = self.settings().url(api, &region)?;
-        let (mut headers, body) = encode(api, operation, input);
-        headers.insert("host", url.authority().to_owned());
+        let mut request = encode(&url, api, operation, input)?;
         if !matches!(self.signer, Signer::Anonymous) {
-            let credentials = self.credentials().await?;
-            signature::sign(
-                &mut headers,
-                &body,
-                (&region, api.name),
-                &credentials,
-                SystemTime::now(),
-            );
+            let signer = RequestSigner::new(api.name, &region);
+            request = self.credentials().await?.sign(request, signer).await?;
         }
-        let mut request = self.http(&url)?.post(url).body(body);
-        for (name, value) in headers {
-            request = request.header(name, value);
-        }
-        let response = request.send().await?;
+
+        let response = http::send(self.http(&url)?, request).await?;
         let status = response.status();
-        let parsed = parse(&http::read_body(response).await?);
+        let parsed = parse(response.body());
         let name = format!("{}:{operation}", api.name);
         if !status.is_success() {
             return Err(rejection(
@@ -252,11 +266,11 @@ impl Client {
     }
 }
 
-fn encode(api: Api, operation: &str, input: &Json) -> (signature::Headers, String) {
-    let mut headers = signature::Headers::new();
+fn encode(url: &Url, api: Api, operation: &str, input: &Json) -> Result<Request<Bytes>, Error> {
+    let mut request = Request::post(url.as_str());
     let (content_type, body) = match api.protocol {
         Protocol::Json(prefix) => {
-            headers.insert("x-amz-target", format!("{prefix}.{operation}"));
+            request = request.header("x-amz-target", format!("{prefix}.{operation}"));
             ("application/x-amz-json-1.1", input.to_string())
         }
         Protocol::Query(version) => {
@@ -274,8 +288,8 @@ fn encode(api: Api, operation: &str, input: &Json) -> (signature::Headers, Strin
             ("application/x-www-form-urlencoded", form.finish())
         }
     };
-    headers.insert("content-type", content_type.to_owned());
-    (headers, body)
+    let request = request.header("content-type", content_type);
+    request.body(Bytes::from(body)).map_err(Error::invalid)
 }
 
 fn parse(body: &[u8]) -> Result<Json, Error> {

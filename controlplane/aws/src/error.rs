@@ -39,9 +39,26 @@ impl Error {
 }
 
 impl From<reqwest::Error> for Error {
-    fn from(error: reqwest::Error) -> Self {
+    fn from(mut error: reqwest::Error) -> Self {
+        // The query may contain a role's external ID.
+        if let Some(url) = error.url_mut() {
+            url.set_query(None);
+        }
         let first: &dyn std::error::Error = &error;
         let causes = std::iter::successors(Some(first), |error| error.source());
         Self::Unreachable(Vec::from_iter(causes.map(ToString::to_string)).join(": "))
+    }
+}
+
+impl From<reqsign_core::Error> for Error {
+    fn from(error: reqsign_core::Error) -> Self {
+        // A parser's error may quote credentials, and so may a signature error after its first line.
+        let cause = std::error::Error::source(&error);
+        let message = match cause.filter(|cause| cause.is::<std::io::Error>()) {
+            Some(cause) => format!("{error}: {cause}"),
+            None => error.to_string(),
+        };
+        let first_line = message.lines().next().unwrap_or_default();
+        Self::Invalid(format!("{first_line:.500}"))
     }
 }

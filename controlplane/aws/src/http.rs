@@ -3,7 +3,8 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use reqwest::{Certificate, ClientBuilder, Response, Url};
+use bytes::Bytes;
+use reqwest::{Certificate, Client, ClientBuilder, Response, Url};
 use roadstead_client::http::{Trust, builder};
 
 use crate::Error;
@@ -47,6 +48,18 @@ pub async fn read_body(mut response: Response) -> Result<Vec<u8>, Error> {
         body.extend_from_slice(&chunk);
     }
     Ok(body)
+}
+
+/// Sends a request, and returns the status and the body of the response.
+pub(crate) async fn send(
+    client: &Client,
+    request: http::Request<Bytes>,
+) -> Result<http::Response<Bytes>, Error> {
+    let response = client.execute(reqwest::Request::try_from(request)?).await?;
+    let status = response.status();
+    let mut response = http::Response::new(Bytes::from(read_body(response).await?));
+    *response.status_mut() = status;
+    Ok(response)
 }
 
 /// Parses an endpoint that may receive credentials.

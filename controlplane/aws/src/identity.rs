@@ -8,7 +8,6 @@ use ring::digest::{SHA256, digest};
 use ring::signature::{RSA_PKCS1_2048_8192_SHA256, UnparsedPublicKey};
 use serde::Deserialize;
 use x509_parser::asn1_rs::{Any, FromBer as _};
-use x509_parser::pem::Pem;
 use x509_parser::public_key::PublicKey;
 
 use crate::Error;
@@ -64,15 +63,15 @@ impl IdentityCertificates {
     /// # Errors
     /// Fails unless the text has one or more PEM certificates, all with RSA keys of at least 2048 bits.
     pub fn parse(text: &str) -> Result<Self, Error> {
-        let key = |pem: Pem| {
-            let certificate = pem.parse_x509().ok()?;
+        let key = |block: &pem::Pem| {
+            let (_, certificate) = x509_parser::parse_x509_certificate(block.contents()).ok()?;
             let key = certificate.public_key();
             let is_strong =
                 matches!(key.parsed().ok()?, PublicKey::RSA(rsa) if rsa.key_size() >= 2048);
             is_strong.then(|| key.subject_public_key.data.to_vec())
         };
-        let blocks = Pem::iter_from_buffer(text.trim_start_matches('\u{feff}').as_bytes());
-        let keys: Option<Vec<_>> = blocks.map(|pem| key(pem.ok()?)).collect();
+        let blocks = pem::parse_many(text).ok();
+        let keys: Option<Vec<_>> = blocks.and_then(|blocks| blocks.iter().map(key).collect());
         keys.filter(|keys| !keys.is_empty()).map(|keys| Self { keys }).ok_or_else(|| {
             Error::invalid("expected the region's RSA-2048 certificate in PEM form, not its DSA or RSA certificate")
         })

@@ -3,12 +3,11 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use reqwest::{RequestBuilder, StatusCode, redirect};
+use reqwest::{Client, RequestBuilder, StatusCode, redirect};
 
-use crate::{Credentials, Error, Expiring, InstanceIdentity, SignedIdentity, http};
+use crate::{Error, InstanceIdentity, SignedIdentity, http};
 
 const TIMEOUT: Duration = Duration::from_secs(3);
-const ROLES: &str = "meta-data/iam/security-credentials/";
 const DOCUMENT: &str = "dynamic/instance-identity/document";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,25 +43,10 @@ impl Metadata {
         })
     }
 
-    pub(crate) async fn role_credentials(self) -> Result<Expiring<Credentials>, Error> {
-        let roles = self.get(ROLES).await?.unwrap_or_default();
-        let Some(role) = roles.lines().next() else {
-            return Err(Error::NoCredentials(
-                "this EC2 instance has no instance profile".to_owned(),
-            ));
-        };
-        let response = self.require(&format!("{ROLES}{role}")).await?;
-        let response: serde_json::Value = serde_json::from_str(&response).unwrap_or_default();
-        Credentials::from_response(
-            &response,
-            ["AccessKeyId", "SecretAccessKey", "Token", "Expiration"],
-        )
-        .map_err(|error| {
-            let cause = response["Message"]
-                .as_str()
-                .map_or_else(|| error.to_string(), str::to_owned);
-            Error::NoCredentials(format!("instance role {role:.64}: {cause:.300}"))
-        })
+    /// Neither a proxy nor the target of a redirect may see the token.
+    pub(crate) fn client() -> Result<Client, Error> {
+        let client = http::client(None)?.no_proxy().timeout(TIMEOUT);
+        Ok(client.redirect(redirect::Policy::none()).build()?)
     }
 
     async fn require(self, path: &str) -> Result<String, Error> {
@@ -73,11 +57,7 @@ impl Metadata {
     }
 
     async fn request(self, path: &str) -> Result<Option<String>, Error> {
-        // Neither a proxy nor the target of a redirect may see the token.
-        let client = http::client(None)?
-            .no_proxy()
-            .redirect(redirect::Policy::none());
-        let client = client.timeout(TIMEOUT).build()?;
+        let client = Self::client()?;
         let base = format!("http://{}/latest", self.0);
         let request = client
             .put(format!("{base}/api/token"))

@@ -1,60 +1,69 @@
 //! Reads a profile from AWS's shared `config` and `credentials` files.
 
 use std::collections::BTreeMap;
-use std::{fs, io};
+use std::fs;
+use std::io::ErrorKind;
+use std::path::PathBuf;
+
+use futures_util::FutureExt as _;
+use reqsign_aws_v4::{Profile, SharedConfig};
+use reqsign_core::{Context, FileRead, StaticEnv};
+use reqsign_crypto_rustcrypto::RustCryptoProvider;
 
 use crate::Error;
 
-pub(crate) type Profile = BTreeMap<String, String>;
+const CONFIG_FILE: &str = "AWS_CONFIG_FILE";
+const CREDENTIALS_FILE: &str = "AWS_SHARED_CREDENTIALS_FILE";
 
-pub(crate) fn read(name: &str, environment: &BTreeMap<String, String>) -> Result<Profile, Error> {
-    let mut profile = Profile::new();
-    for (variable, file) in [
-        ("AWS_CONFIG_FILE", "config"),
-        ("AWS_SHARED_CREDENTIALS_FILE", "credentials"),
+#[derive(Debug)]
+struct Files;
+
+impl FileRead for Files {
+    async fn file_read(&self, path: &str) -> reqsign_core::Result<Vec<u8>> {
+        Ok(fs::read(path)?)
+    }
+}
+
+/// Returns a context in which the library can read files, but has no network. It sees no variable that could select another source.
+pub(crate) fn context(environment: &BTreeMap<String, String>) -> Context {
+    let variables = ["AWS_PROFILE", "AWS_REGION", CONFIG_FILE, CREDENTIALS_FILE]
+        .into_iter()
+        .filter_map(|name| Some((name.to_owned(), environment.get(name)?.clone())));
+    let environment = StaticEnv {
+        home_dir: environment.get("HOME").map(PathBuf::from),
+        envs: variables.collect(),
+    };
+    Context::new()
+        .with_env(environment)
+        .with_file_read(Files)
+        .with_crypto(RustCryptoProvider::new())
+}
+
+pub(crate) fn read(context: &Context) -> Result<Profile, Error> {
+    // The library takes an unreadable file for an empty one, but a mistyped path must not fall back to the instance role.
+    for (variable, default) in [
+        (CONFIG_FILE, "~/.aws/config"),
+        (CREDENTIALS_FILE, "~/.aws/credentials"),
     ] {
-        let given = environment.get(variable);
-        let in_home = || {
-            environment
-                .get("HOME")
-                .map(|home| format!("{home}/.aws/{file}"))
-        };
-        let Some(path) = given.cloned().or_else(in_home) else {
-            continue;
-        };
-        // A mistyped path must not fall back to the instance role.
-        let is_optional = given.is_none() || file == "config";
-        match fs::read_to_string(&path) {
-            Ok(content) => profile.extend(section(content.trim_start_matches('\u{feff}'), name)),
-            Err(error) if error.kind() == io::ErrorKind::NotFound && is_optional => {}
+        let given = context.env_var(variable);
+        let path = given.clone().unwrap_or_else(|| default.to_owned());
+        let path = context.expand_home_dir(&path).unwrap_or(path);
+        let is_optional = given.is_none() || variable == CONFIG_FILE;
+        match fs::read(&path) {
+            Ok(_) => {}
+            Err(error) if error.kind() == ErrorKind::NotFound && is_optional => {}
             // systemd hides the home directories from a service.
-            Err(error) if error.kind() == io::ErrorKind::PermissionDenied && given.is_none() => {}
+            Err(error) if error.kind() == ErrorKind::PermissionDenied && given.is_none() => {}
             Err(error) => return Err(Error::Invalid(format!("cannot read {path}: {error}"))),
         }
     }
-    Ok(profile)
+
+    let profile = SharedConfig::new().load(context).now_or_never();
+    Ok(profile.expect("`Files` never waits")?)
 }
 
-fn section(content: &str, name: &str) -> Profile {
-    let (mut profile, mut is_selected, mut is_nested) = (Profile::new(), false, false);
-    for line in content.lines() {
-        if let Some((header, _)) = line
-            .trim()
-            .strip_prefix('[')
-            .and_then(|rest| rest.split_once(']'))
-        {
-            is_selected = header
-                .trim_start_matches("profile ")
-                .trim_matches([' ', '"'])
-                == name;
-            is_nested = false;
-        } else if let Some((key, value)) = line.split_once('=') {
-            // Indented lines below `s3 =` configure that service only.
-            is_nested = value.trim().is_empty() || (is_nested && line.starts_with([' ', '\t']));
-            if is_selected && !is_nested {
-                profile.insert(key.trim().to_lowercase(), value.trim().to_owned());
-            }
-        }
-    }
-    profile
+/// Returns a setting, unless it is empty.
+pub(crate) fn get(profile: &Profile, key: &str) -> Option<String> {
+    let value = profile.get(key).filter(|value| !value.is_empty());
+    value.map(str::to_owned)
 }

@@ -1,29 +1,16 @@
-//! Resolves credentials, the region and endpoints from AWS's standard variables and shared files.
+//! Resolves the region and endpoints from AWS's standard variables and shared files.
 //!
 //! The files are read on each use, so a rotated key takes effect without a restart.
 
 use std::collections::BTreeMap;
 use std::{env, fmt, fs};
 
+use reqsign_aws_v4::Profile;
+use reqsign_core::Context;
 use reqwest::{ClientBuilder, Url};
 
 use crate::api::Api;
-use crate::profile::{self, Profile};
-use crate::{Credentials, Error, Metadata, http};
-
-const KEY_VARIABLES: [&str; 3] = [
-    "AWS_ACCESS_KEY_ID",
-    "AWS_SECRET_ACCESS_KEY",
-    "AWS_SESSION_TOKEN",
-];
-/// A profile with one of these selects another identity than that of its own keys, or of the instance.
-const UNSUPPORTED: [&str; 5] = [
-    "role_arn",
-    "sso_session",
-    "sso_start_url",
-    "login_session",
-    "credential_process",
-];
+use crate::{Error, Metadata, http, profile};
 
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Settings {
@@ -80,50 +67,6 @@ impl Settings {
         self.with("AWS_ENDPOINT_URL", url)
     }
 
-    /// Returns the keys in the environment, or else those in the profile.
-    ///
-    /// # Errors
-    /// Fails if the keys are incomplete, or if the selected profile has none that can be used.
-    pub fn static_credentials(&self) -> Result<Option<Credentials>, Error> {
-        let mut keys = KEY_VARIABLES.map(|name| self.environment.get(name).cloned());
-        if keys[0].is_none() {
-            let (name, mut profile) = (self.profile_name(), self.profile()?);
-            if let Some(key) = UNSUPPORTED.iter().find(|key| profile.contains_key(**key)) {
-                return Err(Error::NoCredentials(format!(
-                    "profile {name} uses {key}, which is not supported; to put its keys in the environment, run \
-                     `eval \"$(aws configure export-credentials --profile {name} --format env)\"`"
-                )));
-            }
-            if profile.is_empty() && name != "default" {
-                return Err(Error::NoCredentials(format!(
-                    "profile {name} does not exist"
-                )));
-            }
-            keys = KEY_VARIABLES.map(|name| profile.remove(&name.to_lowercase()));
-        }
-        if !keys
-            .iter()
-            .flatten()
-            .flat_map(|key| key.bytes())
-            .all(|byte| byte.is_ascii_graphic())
-        {
-            return Err(Error::NoCredentials(
-                "the access key contains white space or non-ASCII characters".to_owned(),
-            ));
-        }
-        match keys {
-            [Some(access_key), Some(secret_key), session_token] => Ok(Some(Credentials {
-                access_key,
-                secret_key,
-                session_token,
-            })),
-            [Some(_), None, _] => Err(Error::NoCredentials(
-                "the access key has no secret access key".to_owned(),
-            )),
-            [None, ..] => Ok(None),
-        }
-    }
-
     /// # Errors
     /// Fails if a shared file cannot be read.
     pub fn region(&self) -> Result<Option<String>, Error> {
@@ -133,8 +76,7 @@ impl Settings {
     /// # Errors
     /// Fails if the region or a configured endpoint is invalid.
     pub fn url(&self, api: Api, region: &str) -> Result<Url, Error> {
-        let variable = format!("AWS_ENDPOINT_URL_{}", api.variable);
-        let endpoint = self.lookup(&[&variable, "AWS_ENDPOINT_URL"], "endpoint_url")?;
+        let endpoint = self.endpoint(api)?;
         // A stand-in for AWS may name its regions freely.
         let is_word = !region.is_empty()
             && region
@@ -181,24 +123,29 @@ impl Settings {
         })
     }
 
+    /// Returns the endpoint that replaces AWS's own.
+    pub(crate) fn endpoint(&self, api: Api) -> Result<Option<String>, Error> {
+        let variable = format!("AWS_ENDPOINT_URL_{}", api.variable);
+        self.lookup(&[&variable, "AWS_ENDPOINT_URL"], "endpoint_url")
+    }
+
+    pub(crate) fn variable(&self, name: &str) -> Option<String> {
+        self.environment.get(name).cloned()
+    }
+
+    pub(crate) fn context(&self) -> Context {
+        profile::context(&self.environment)
+    }
+
+    pub(crate) fn profile(&self) -> Result<Profile, Error> {
+        profile::read(&self.context())
+    }
+
     fn lookup(&self, variables: &[&str], key: &str) -> Result<Option<String>, Error> {
-        match variables
-            .iter()
-            .find_map(|name| self.environment.get(*name))
-        {
-            Some(value) => Ok(Some(value.clone())),
-            None => Ok(self.profile()?.remove(key)),
+        match variables.iter().find_map(|name| self.variable(name)) {
+            Some(value) => Ok(Some(value)),
+            None => Ok(profile::get(&self.profile()?, key)),
         }
-    }
-
-    fn profile_name(&self) -> &str {
-        self.environment
-            .get("AWS_PROFILE")
-            .map_or("default", String::as_str)
-    }
-
-    fn profile(&self) -> Result<Profile, Error> {
-        profile::read(self.profile_name(), &self.environment)
     }
 }
 

@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use crate::api::STS;
+use crate::credentials::parse_time;
 use crate::{Client, Credentials, Error, Expiring};
 
 /// Proof of identity for a role's trust policy to check.
@@ -36,14 +37,17 @@ impl Client {
         };
         let input = json!({"RoleArn": role, "RoleSessionName": session, field: value});
         let response = client.call(STS, operation, &input).await?;
-        Credentials::from_response(
-            &response["credentials"],
-            [
-                "accessKeyId",
-                "secretAccessKey",
-                "sessionToken",
-                "expiration",
-            ],
-        )
+        let field = |name: &str| {
+            let value = response["credentials"][name].as_str().map(str::to_owned);
+            value.ok_or_else(|| Error::invalid("the response contains no credentials"))
+        };
+        Ok(Expiring {
+            value: Credentials {
+                access_key: field("accessKeyId")?,
+                secret_key: field("secretAccessKey")?,
+                session_token: Some(field("sessionToken")?),
+            },
+            expires_at: parse_time(&field("expiration")?)?,
+        })
     }
 }

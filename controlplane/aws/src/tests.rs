@@ -73,11 +73,13 @@ fn truncated_and_deeply_nested_signatures_are_errors() {
 fn the_environment_comes_before_the_profile() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let content = "\u{feff}[profile old]\r\nRegion = eu-west-1\r\ns3 =\r\n  region = other\r\naws_access_key_id=file\r\n\
-        aws_secret_access_key=s\r\n[profile sso]\r\nsso_session = work\r\n";
+        aws_secret_access_key=s\r\n[profile login]\r\nlogin_session = work\r\n";
     fs::write(file.path(), content).unwrap();
     let files = Settings::default().with("AWS_CONFIG_FILE", file.path().to_str().unwrap());
-    let key = |settings: &Settings| match settings.static_credentials() {
-        Ok(credentials) => format!("{credentials:?}"),
+    let key = |settings: &Settings| match chain::select(settings) {
+        Ok(Some(chain::Source::Keys(credentials))) => format!("Some({credentials:?})"),
+        Ok(Some(chain::Source::Provider(_))) => "provider".to_owned(),
+        Ok(None) => "None".to_owned(),
         Err(error) => error.to_string(),
     };
     assert_eq!(key(&files), "None");
@@ -91,7 +93,7 @@ fn the_environment_comes_before_the_profile() {
         .with("AWS_SECRET_ACCESS_KEY", "s")
         .with("AWS_REGION", "us-east-2");
     assert_eq!(key(&both), "Some(env)");
-    assert!(key(&both.clone().with_profile("sso")).contains("export-credentials"));
+    assert!(key(&both.clone().with_profile("login")).contains("export-credentials"));
     assert!(key(&both.clone().with_profile("typo")).contains("profile typo does not exist"));
 
     let old = both.with_profile("old");
