@@ -300,23 +300,9 @@ fn parameter<'a>(query: &'a str, name: &str) -> Option<&'a str> {
 
 /// Converts a timestamp such as `20260102T030405Z` to seconds since the epoch.
 fn seconds(time: &str) -> Option<u64> {
-    if time.len() != 16 || !time.is_ascii() || &time[8..9] != "T" || !time.ends_with('Z') {
-        return None;
-    }
-    let part = |from: usize, to: usize| time[from..to].parse::<u64>().ok();
-    let (year, month, day) = (part(0, 4)?, part(4, 6)?, part(6, 8)?);
-    let (hour, minute, second) = (part(9, 11)?, part(11, 13)?, part(13, 15)?);
-    if year < 1970 || !(1..=12).contains(&month) || !(1..=31).contains(&day) {
-        return None;
-    }
-    // The year begins in March, so that the leap day is its last.
-    let (year, month) = if month < 3 {
-        (year - 1, month + 9)
-    } else {
-        (year, month - 3)
-    };
-    let days = 365 * year + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 + day - 1;
-    Some(((days - 719_468) * 24 + hour) * 3600 + minute * 60 + second)
+    let time = jiff::civil::DateTime::strptime("%Y%m%dT%H%M%SZ", time).ok()?;
+    let time = jiff::tz::Offset::UTC.to_timestamp(time).ok()?;
+    u64::try_from(time.as_second()).ok()
 }
 
 /// Returns the service for which a request is signed.
@@ -388,6 +374,8 @@ mod tests {
         for unfit in [
             "20240229 235959Z",
             "20241329T235959Z",
+            "20240231T235959Z",
+            "19691231T235959Z",
             "2024",
             "ä0240229T235959",
         ] {
