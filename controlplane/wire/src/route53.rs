@@ -1,13 +1,11 @@
 //! Route 53's protocol: the method and path name the operation, and the body is XML.
 
 use http::request::Parts;
-use quick_xml::Reader;
-use quick_xml::escape::unescape;
-use quick_xml::events::Event;
 
 use crate::encoding::decoded;
 use crate::form;
 use crate::json::Value;
+use crate::xml::{self, Element};
 
 pub(crate) const VERSION: &str = "2013-04-01";
 const MAX_DEPTH: usize = 12;
@@ -64,9 +62,8 @@ pub(crate) fn read(request: &Parts, body: &str) -> Result<(String, Value), Strin
     };
     fields.extend(form::parse(request.uri.query().unwrap_or_default())?);
     fields.retain(|(name, _)| !name.starts_with("X-Amz-"));
-    if let Some((_, Value::Members(root))) =
-        parse_xml(body).map_err(|error| error.to_string())?.pop()
-    {
+    let root = xml::read(body, MAX_DEPTH, MAX_ELEMENTS).map_err(|error| error.to_string())?;
+    if let Some((_, Value::Members(root))) = root.map(field) {
         fields.extend(root);
     }
     Ok(((*operation).to_owned(), Value::Members(fields)))
@@ -84,53 +81,18 @@ pub(crate) fn path_fields(pattern: &str, segments: &[&str]) -> Option<Fields> {
     (pattern.split('/').count() == segments.len()).then_some(fields)
 }
 
-#[derive(Default)]
-struct Element {
-    text: String,
-    children: Fields,
-}
-
-fn parse_xml(text: &str) -> Result<Fields, Box<dyn std::error::Error>> {
-    let mut reader = Reader::from_str(text);
-    let (mut parents, mut current, mut count) = (Vec::new(), Element::default(), 0);
-    loop {
-        match reader.read_event()? {
-            Event::Start(_) if parents.len() == MAX_DEPTH || count == MAX_ELEMENTS => {
-                return Err(format!(
-                    "XML can have at most {MAX_DEPTH} levels and {MAX_ELEMENTS} elements"
-                )
-                .into());
-            }
-            Event::Start(_) => {
-                count += 1;
-                parents.push(std::mem::take(&mut current));
-            }
-            Event::End(end) => {
-                let name = end.local_name().as_ref().to_owned();
-                let Element { text, children } = std::mem::replace(
-                    &mut current,
-                    parents.pop().ok_or("an end tag has no start tag")?,
-                );
-                let value = if LISTS.contains(&name.as_str()) {
-                    Value::List(children.into_iter().map(|(_, value)| value).collect())
-                } else if children.is_empty() {
-                    Value::Text(text)
-                } else {
-                    Value::Members(children)
-                };
-                current.children.push((name, value));
-            }
-            Event::Text(text) => current.text += &text,
-            Event::CData(text) => current.text += &text,
-            Event::GeneralRef(name) => current.text += &unescape(&format!("&{};", &*name))?,
-            Event::DocType(_) => return Err("a DOCTYPE is not allowed".into()),
-            Event::Eof if parents.is_empty() && current.children.len() <= 1 => {
-                return Ok(current.children);
-            }
-            Event::Eof => return Err("the XML needs one complete root element".into()),
-            Event::Empty(_) | Event::Comment(_) | Event::Decl(_) | Event::PI(_) => {}
-        }
-    }
+/// A self-closing element counts as absent.
+fn field(element: Element) -> (String, Value) {
+    let children = element.children.into_iter();
+    let children = Vec::from_iter(children.filter(|child| !child.is_self_closing).map(field));
+    let value = if LISTS.contains(&element.name.as_str()) {
+        Value::List(children.into_iter().map(|(_, value)| value).collect())
+    } else if children.is_empty() {
+        Value::Text(element.text)
+    } else {
+        Value::Members(children)
+    };
+    (element.name, value)
 }
 
 #[cfg(test)]

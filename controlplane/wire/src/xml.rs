@@ -1,8 +1,13 @@
-//! Writes values as the XML of AWS's older services.
+//! Writes values as the XML of AWS's older services, and reads their documents.
+
+mod read;
 
 use std::time::{Duration, UNIX_EPOCH};
 
+use quick_xml::escape::partial_escape;
 use serde_json::{Value, json};
+
+pub use read::{Element, read};
 
 /// The fields of responses that are maps, unless they are lists.
 const MAPS: [&str; 3] = [
@@ -95,20 +100,9 @@ fn date(seconds: f64) -> String {
 }
 
 fn escape(text: &str, out: &mut String) {
-    for letter in text.chars() {
-        match letter {
-            '&' => *out += "&amp;",
-            '<' => *out += "&lt;",
-            '>' => *out += "&gt;",
-            // XML parsers would normalize a literal CR to LF.
-            '\r' => *out += "&#13;",
-            '\t' | '\n' => out.push(letter),
-            // XML cannot represent these characters.
-            letter if letter.is_control() && letter < ' ' => out.push('\u{fffd}'),
-            '\u{fffe}' | '\u{ffff}' => out.push('\u{fffd}'),
-            letter => out.push(letter),
-        }
-    }
+    // XML cannot represent these characters.
+    let is_illegal = |letter: char| matches!(letter, '\0'..='\u{8}' | '\u{b}' | '\u{c}' | '\u{e}'..='\u{1f}' | '\u{fffe}' | '\u{ffff}');
+    *out += &partial_escape(text.replace(is_illegal, "\u{fffd}"));
 }
 
 #[cfg(test)]
