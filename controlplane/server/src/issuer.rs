@@ -1,6 +1,6 @@
 //! Verifies OpenID Connect tokens against their issuer's published keys.
 
-mod signature;
+pub(crate) mod signature;
 #[cfg(test)]
 mod tests;
 

@@ -2,6 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING as ES256, EcdsaKeyPair, KeyPair as _};
 use roadstead_core::Rejection;
@@ -10,6 +11,7 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use crate::error::ApiError;
+use crate::issuer::signature;
 use crate::sealing::Sealing;
 use crate::{clock, id};
 
@@ -47,7 +49,8 @@ pub(crate) async fn issuer(
         });
     }
     let key = EcdsaKeyPair::generate_pkcs8(&ES256, &SystemRandom::new()).map_err(unusable)?;
-    let public_key = key_pair(key.as_ref())?.public_key().as_ref().to_vec();
+    let pair = EcdsaKeyPair::from_pkcs8(&ES256, key.as_ref(), &SystemRandom::new());
+    let public_key = pair.map_err(unusable)?.public_key().as_ref().to_vec();
     Ok(Issuer {
         url,
         public_key,
@@ -61,17 +64,13 @@ pub(super) async fn token(
     subject: &str,
     sealing: &Sealing,
 ) -> Result<String, ApiError> {
-    let key = key_pair(&sealing.open(SEALED_AS, &issuer.private_key).await?)?;
+    let key = EncodingKey::from_ec_der(&sealing.open(SEALED_AS, &issuer.private_key).await?);
     let now = clock::now().0 / 1000;
-    let header = json!({"alg": "ES256", "typ": "JWT", "kid": key_id(issuer)});
+    let mut header = Header::new(Algorithm::ES256);
+    header.kid = Some(key_id(issuer));
     let claims = json!({"iss": issuer.url, "sub": subject, "aud": AUDIENCE, "iat": now, "exp": now + LIFETIME_SECONDS, "jti": id::hex32()});
-    let message = [header, claims]
-        .map(|part| BASE64.encode(part.to_string()))
-        .join(".");
-    let signature = key
-        .sign(&SystemRandom::new(), message.as_bytes())
-        .map_err(unusable)?;
-    Ok(format!("{message}.{}", BASE64.encode(signature)))
+    signature::install();
+    Ok(jsonwebtoken::encode(&header, &claims, &key).map_err(unusable)?)
 }
 
 /// Returns the public document at this path.
@@ -101,10 +100,6 @@ pub(crate) fn document(issuer: &Issuer, path: &str) -> Option<Value> {
 
 fn key_id(issuer: &Issuer) -> String {
     BASE64.encode(Sha256::digest(&issuer.public_key))
-}
-
-fn key_pair(pkcs8: &[u8]) -> Result<EcdsaKeyPair, Rejection> {
-    EcdsaKeyPair::from_pkcs8(&ES256, pkcs8, &SystemRandom::new()).map_err(unusable)
 }
 
 fn unusable(error: impl std::fmt::Display) -> Rejection {
