@@ -38,7 +38,7 @@ pub mod shape;
 pub mod signature;
 pub mod text;
 mod unsupported;
-mod xml;
+pub mod xml;
 pub mod yaml;
 
 pub use answer::WireResponse;

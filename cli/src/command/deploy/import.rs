@@ -276,12 +276,13 @@ pub(super) fn source(
     if let Some(endpoint) = endpoint {
         settings = settings.with_endpoint(endpoint);
     }
+    let aws = Aws::new(settings);
     anyhow::ensure!(
-        settings.static_credentials()?.is_some(),
+        aws.has_credentials()?,
         "no AWS access key found; use --profile, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
     );
-    let Some(region) = region.or(settings.region()?) else {
+    let Some(region) = region.or(aws.settings().region()?) else {
         anyhow::bail!("no AWS region is set; use --region with `ctl import`, or set AWS_REGION");
     };
-    Ok(Aws::new(settings).in_region(&region))
+    Ok(aws.in_region(&region))
 }

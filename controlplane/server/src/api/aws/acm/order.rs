@@ -12,7 +12,6 @@ use roadstead_proto::acm::{
     self, DescribeAccountRequest, RegisterAccountRequest, RenewCertificateRequest,
     RenewCertificateResponse, RequestCertificateRequest, RequestCertificateResponse,
 };
-use serde_json::json;
 
 use crate::acme::client::{Client, RetryAfter};
 use crate::api::Api;
@@ -39,30 +38,16 @@ pub(super) async fn register(
         );
         return Err(refused(why).into());
     }
-    let key = crypto::generate_key().map_err(no_key)?.serialize_der();
-    let client = Client::connect(
-        directory,
-        request.ca_bundle.as_deref(),
-        &key,
-        None,
-        RetryAfter::default(),
-    )
-    .await;
-    let mut client = client.map_err(refused)?;
-    let agrees = request.agree_to_terms();
-    if let Some(terms) = client.terms().filter(|_| !agrees) {
-        return Err(refused(format!(
-            "read the terms at {terms:?}, and pass --agree-to-terms"
-        ))
-        .into());
-    }
-    let contact = Vec::from_iter(request.email.as_ref().map(|to| format!("mailto:{to}")));
-    let wanted = json!({"termsOfServiceAgreed": agrees, "contact": contact});
-    let url = client.create("newAccount", wanted).await;
+    let ca_bundle = request.ca_bundle.as_deref();
+    let client = Client::new(directory, ca_bundle, RetryAfter::default()).await;
+    let client = client.map_err(refused)?;
+    let registration = client.register(request.email.as_deref(), request.agree_to_terms());
+    let registration = Box::pin(registration).await;
+    let (url, key) = registration.map_err(|error| refused(error.to_string()))?;
     let new = Account {
         directory: directory.to_owned(),
         ca_bundle: request.ca_bundle.clone(),
-        url: url.map_err(|error| refused(error.to_string()))?,
+        url,
         key: api.services.sealing.seal(Account::NAME, &key).await?,
     };
     document::change(api, Account::NAME, |_, _| Ok(Some(new.clone()))).await?;
