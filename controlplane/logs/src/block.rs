@@ -6,6 +6,8 @@
 use std::io::{self, Write as _};
 use std::ops::Range;
 
+use prost::encoding::{decode_varint, encode_varint};
+
 use crate::line::{self, Kind, Line};
 use crate::multiline::{Grouping, MAX_EVENT_BYTES, MAX_EVENT_MS};
 
@@ -48,7 +50,7 @@ impl Block {
         let (mut text, mut column, mut previous) = (Vec::with_capacity(lines.len()), Vec::new(), 0);
         for bytes in line::split(lines) {
             let Some(line) = Line::parse(bytes) else {
-                write_varint(&mut column, (bytes.len() as u64) << FLAG_BITS | HIDDEN);
+                encode_varint((bytes.len() as u64) << FLAG_BITS | HIDDEN, &mut column);
                 column.extend_from_slice(bytes);
                 continue;
             };
@@ -59,10 +61,8 @@ impl Block {
                 } else {
                     0
                 };
-            write_varint(
-                &mut column,
-                (change << 1 ^ change >> 63).cast_unsigned() << FLAG_BITS | flags,
-            );
+            let zigzag = (change << 1 ^ change >> 63).cast_unsigned();
+            encode_varint(zigzag << FLAG_BITS | flags, &mut column);
             text.extend_from_slice(line.text);
         }
         Self {
@@ -164,7 +164,7 @@ impl Block {
         let (mut column, mut texts, mut timestamp) =
             (self.column.as_slice(), line::split(&self.text), 0_i64);
         std::iter::from_fn(move || {
-            let value = read_varint(&mut column)?;
+            let value = decode_varint(&mut column).ok()?;
             let number = value >> FLAG_BITS;
             if value & HIDDEN != 0 {
                 return column
@@ -183,26 +183,6 @@ impl Block {
             })
         })
     }
-}
-
-fn write_varint(bytes: &mut Vec<u8>, mut value: u64) {
-    while value >= 0x80 {
-        bytes.push(value.to_le_bytes()[0] | 0x80);
-        value >>= 7;
-    }
-    bytes.push(value.to_le_bytes()[0]);
-}
-
-fn read_varint(bytes: &mut &[u8]) -> Option<u64> {
-    let mut value = 0;
-    for shift in (0..64).step_by(7) {
-        let byte = *bytes.split_off_first()?;
-        value |= u64::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Some(value);
-        }
-    }
-    None
 }
 
 #[cfg(test)]

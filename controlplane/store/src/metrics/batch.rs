@@ -5,6 +5,7 @@ use std::io::{Read as _, Write as _};
 use flate2::Compression;
 use flate2::read::ZlibDecoder;
 use flate2::write::ZlibEncoder;
+use prost::encoding::encode_varint;
 
 use super::chunk::{self, Chunk};
 use super::{MetricsError, Point, Series};
@@ -52,7 +53,7 @@ impl Batch {
 
 pub(super) fn append(plain: &mut Vec<u8>, series: &Series, chunk: &[u8]) {
     for part in [series.0.as_bytes(), chunk] {
-        chunk::put_varint(plain, part.len() as u64);
+        encode_varint(part.len() as u64, plain);
         plain.extend(part);
     }
 }

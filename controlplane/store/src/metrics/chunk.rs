@@ -3,6 +3,8 @@
 //! A point is a flags byte followed by the fields that cannot be predicted from the previous point. An idle series
 //! takes one byte per point.
 
+use prost::encoding::{decode_varint, encode_varint};
+
 use super::{MetricsError, Point, Tier};
 
 /// Each flag marks a field as present.
@@ -54,7 +56,7 @@ impl Chunk {
         out.push(0);
         if gap != self.gap {
             out[flags] |= GAP;
-            put_varint(out, gap);
+            encode_varint(gap, out);
         }
         if point.count != self.last.count {
             out[flags] |= COUNT;
@@ -119,7 +121,7 @@ fn put_number(out: &mut Vec<u8>, number: f64) {
         )]
         let whole = (number * fraction + 0.5) as u64;
         if whole < 1 << 53 && whole as f64 / fraction == number {
-            return put_varint(out, (whole << 2) | tag);
+            return encode_varint((whole << 2) | tag, out);
         }
     }
     out.push(RAW);
@@ -136,25 +138,8 @@ fn take_number(bytes: &mut &[u8]) -> Result<f64, MetricsError> {
     Ok(f64::from_le_bytes(*raw))
 }
 
-/// Writes LEB128.
-pub(super) fn put_varint(out: &mut Vec<u8>, mut whole: u64) {
-    while whole >= 0x80 {
-        out.push((whole & 0x7f) as u8 | 0x80);
-        whole >>= 7;
-    }
-    out.push((whole & 0x7f) as u8);
-}
-
 pub(super) fn take_varint(bytes: &mut &[u8]) -> Result<u64, MetricsError> {
-    let mut whole = 0;
-    for shift in (0..64).step_by(7) {
-        let byte = bytes.split_off_first().ok_or(MetricsError::Malformed)?;
-        whole |= u64::from(byte & 0x7f) << shift;
-        if byte & 0x80 == 0 {
-            return Ok(whole);
-        }
-    }
-    Err(MetricsError::Malformed)
+    decode_varint(bytes).map_err(|_| MetricsError::Malformed)
 }
 
 #[cfg(test)]
