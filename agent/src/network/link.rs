@@ -40,10 +40,7 @@ impl fmt::Debug for Links {
 /// Returns the name of the host end of a container's veth pair. Hashed to fit the 15-byte limit.
 pub(super) fn host_end(bridge: &str, id: &ContainerId) -> String {
     let hash = Sha256::digest(format!("{bridge}/{id}"));
-    let [a, b, c, d, e, f, ..] = hash[..] else {
-        unreachable!("a SHA-256 hash has 32 bytes");
-    };
-    format!("rs{a:02x}{b:02x}{c:02x}{d:02x}{e:02x}{f:02x}")
+    format!("rs{}", hex::encode(&hash[..6]))
 }
 
 /// Derives a MAC address from an IP address, so that cached ARP entries stay valid when the IP address is reused. The

@@ -9,6 +9,7 @@ use std::{env, io};
 
 use containerd_client::services::v1::{CreateTaskRequest, StartRequest};
 use containerd_client::types::Mount;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use prost::Message;
 use prost_types::Any;
 use tokio::process::Command;
@@ -28,6 +29,13 @@ const START_DEADLINE: Duration = Duration::from_secs(180);
 const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 /// Earlier versions differ from runc in `HOME`, the sessions of commands, tmpfs modes or the OOM score.
 const MIN_CRUN: (u32, u32) = (1, 21);
+/// The bytes of a path that the logger's URI escapes.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'/')
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'.')
+    .remove(b'~');
 
 /// The options of the runc shim that we use (containerd.runc.v1.Options). Empty fields have containerd's defaults.
 #[derive(Clone, PartialEq, Message)]
@@ -200,21 +208,9 @@ impl Containerd {
 fn logger_uri(logger: &Path, directory: &Path) -> String {
     format!(
         "binary://{}?container-logger={}",
-        escape(&logger.display().to_string()),
-        escape(&directory.display().to_string())
+        percent_encode(logger.as_os_str().as_encoded_bytes(), ESCAPED),
+        percent_encode(directory.as_os_str().as_encoded_bytes(), ESCAPED)
     )
-}
-
-fn escape(text: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/-_.~".contains(&byte);
-    let bytes = text.bytes().map(|byte| {
-        if plain(byte) {
-            char::from(byte).to_string()
-        } else {
-            format!("%{byte:02X}")
-        }
-    });
-    bytes.collect()
 }
 
 #[cfg(test)]
