@@ -2,6 +2,7 @@
 //!
 //! Anything that a copy does not preserve is recorded in [`Warnings`], so that `ctl` can print it.
 
+mod compression;
 mod content;
 mod limits;
 mod warnings;
@@ -20,6 +21,7 @@ use nix::sys::stat::{UtimensatFlags, futimens, utimensat};
 use nix::sys::time::TimeSpec;
 use tar::{Builder, EntryType, Header};
 
+pub use compression::Compression;
 use content::Content;
 pub use content::extract_content;
 pub use limits::check_room;

@@ -117,6 +117,18 @@ fn an_image_that_cannot_be_judged_is_an_error() {
 }
 
 #[test]
+fn a_zstd_frame_may_use_a_window_of_at_most_128_mib() {
+    let with_window = |log| {
+        let mut encoder = zstd::Encoder::new(Vec::new(), 1).unwrap();
+        encoder.window_log(log).unwrap();
+        encoder.write_all(&layer(&[DEBIAN, STATUS])).unwrap();
+        encoder.finish().unwrap()
+    };
+    assert_eq!(packages(&[with_window(27)]), [LIBA]);
+    assert!(scan(&[with_window(28)]).is_err());
+}
+
+#[test]
 fn a_layer_that_ends_early_is_an_error() {
     let plain = layer(&[("a", &[7; 9000]), DEBIAN, STATUS]);
     for whole in [gzip(&plain), zstd(&plain), plain] {

@@ -5,6 +5,7 @@
 use std::io::{self, Read};
 
 use oci_spec::image::{ImageManifest, MediaType, SCHEMA_VERSION};
+use roadstead_archive::Compression;
 use serde::Deserialize;
 use serde_json::json;
 use sha2::{Digest, Sha256};
@@ -13,7 +14,6 @@ use super::super::manifest::{digest, digest_of};
 use super::{Archive, CHUNK, ImageError, Packed, Part};
 
 const MANIFEST: &str = "manifest.json";
-const GZIP: [u8; 2] = [0x1f, 0x8b];
 
 /// One image of `manifest.json`.
 #[derive(Debug, Deserialize)]
@@ -90,7 +90,7 @@ fn describe(mut layer: Part) -> io::Result<(String, MediaType)> {
         if length == 0 {
             break;
         }
-        gzip.get_or_insert(chunk[..length].starts_with(&GZIP));
+        gzip.get_or_insert(Compression::detect(&chunk[..length]) == Some(Compression::Gzip));
         hash.update(&chunk[..length]);
     }
     let kind = if gzip.unwrap_or(false) {
