@@ -27,7 +27,7 @@ impl<'a> Scanner<'a> {
             return invalid(format!("it has more than {max_length} characters"));
         }
         Ok(Self {
-            rest: text.trim_start_matches('\u{feff}'),
+            rest: text,
             has_comments: false,
             depth: 0,
         })

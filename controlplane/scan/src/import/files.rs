@@ -3,14 +3,16 @@
 use std::{
     fmt,
     fs::{self, File},
-    io::{self, BufRead, BufReader, Read},
+    io::{self, BufReader, Read},
     path::Path,
 };
 
+use encoding_rs_io::DecodeReaderBytes;
 use serde::{
-    Deserializer as _,
-    de::{SeqAccess, Visitor},
+    Deserialize as _, Deserializer as _,
+    de::{MapAccess, SeqAccess, Visitor, value::MapAccessDeserializer},
 };
+use serde_json::de::{IoRead, SliceRead};
 use zip::ZipArchive;
 
 use super::record::Record;
@@ -18,7 +20,6 @@ use crate::ScanError;
 
 /// A file is read whole up to this size, which parses faster. A larger one streams.
 const BUFFERED_BYTES: u64 = 32 << 20;
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 type Visit<'a> = &'a mut dyn FnMut(Record);
 
@@ -27,7 +28,7 @@ pub(super) fn read(path: &Path, visit: Visit) -> Result<(), ScanError> {
         return directory(path, visit);
     }
     let mut file = BufReader::new(File::open(path).map_err(naming(path))?);
-    if file.fill_buf().map_err(naming(path))?.starts_with(b"PK") {
+    if has_extension(path, "zip") {
         return archive(path, file, visit);
     }
     json(&mut file, visit).map_err(naming(path))
@@ -45,7 +46,7 @@ fn directory(path: &Path, visit: Visit) -> Result<(), ScanError> {
         let wanted = if path.is_dir() {
             !path.is_symlink()
         } else {
-            is_json(&path)
+            has_extension(&path, "json")
         };
         if wanted && !is_hidden(&path) {
             read(&path, visit)?;
@@ -59,7 +60,7 @@ fn archive(path: &Path, file: BufReader<File>, visit: Visit) -> Result<(), ScanE
     for index in 0..archive.len() {
         let mut entry = archive.by_index(index).map_err(naming(path))?;
         let name = path.join(entry.name().map_err(naming(path))?.trim_start_matches('/'));
-        if entry.is_file() && is_json(&name) && !is_hidden(&name) {
+        if entry.is_file() && has_extension(&name, "json") && !is_hidden(&name) {
             json(&mut entry, visit).map_err(naming(&name))?;
         }
     }
@@ -67,20 +68,21 @@ fn archive(path: &Path, file: BufReader<File>, visit: Visit) -> Result<(), ScanE
 }
 
 fn json(file: &mut dyn Read, visit: Visit) -> io::Result<()> {
+    let mut text = DecodeReaderBytes::new(file);
     let mut start = Vec::new();
-    let is_whole = (file.take(BUFFERED_BYTES).read_to_end(&mut start)? as u64) < BUFFERED_BYTES;
-    let start = start.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&start);
-    let stream = BufReader::new(start.chain(file));
-    if start.trim_ascii_start().starts_with(b"[") {
-        let mut array = serde_json::Deserializer::from_reader(stream);
-        array.deserialize_seq(EachRecord(visit))?;
-        array.end()?;
-    } else if is_whole {
-        visit(serde_json::from_slice(start)?);
-    } else {
-        visit(serde_json::from_reader(stream)?);
+    if (text.by_ref().take(BUFFERED_BYTES).read_to_end(&mut start)? as u64) < BUFFERED_BYTES {
+        return records(SliceRead::new(&start), visit);
     }
-    Ok(())
+    records(
+        IoRead::new(BufReader::new(start.as_slice().chain(text))),
+        visit,
+    )
+}
+
+fn records<'de>(source: impl serde_json::de::Read<'de>, visit: Visit) -> io::Result<()> {
+    let mut document = serde_json::Deserializer::new(source);
+    document.deserialize_any(EachRecord(visit))?;
+    Ok(document.end()?)
 }
 
 struct EachRecord<'a>(Visit<'a>);
@@ -89,7 +91,11 @@ impl<'de> Visitor<'de> for EachRecord<'_> {
     type Value = ();
 
     fn expecting(&self, formatter: &mut fmt::Formatter) -> fmt::Result {
-        formatter.write_str("an array of OSV records")
+        formatter.write_str("an OSV record, or an array of them")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, fields: A) -> Result<(), A::Error> {
+        Record::deserialize(MapAccessDeserializer::new(fields)).map(self.0)
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut records: A) -> Result<(), A::Error> {
@@ -100,9 +106,9 @@ impl<'de> Visitor<'de> for EachRecord<'_> {
     }
 }
 
-fn is_json(path: &Path) -> bool {
+fn has_extension(path: &Path, expected: &str) -> bool {
     path.extension()
-        .is_some_and(|extension| extension.eq_ignore_ascii_case("json"))
+        .is_some_and(|extension| extension.eq_ignore_ascii_case(expected))
 }
 
 /// Such as `.git`, and the `._` files of macOS.

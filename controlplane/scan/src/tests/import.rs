@@ -46,6 +46,20 @@ fn an_archive_a_directory_and_an_array_give_the_same_bytes() {
 }
 
 #[test]
+fn a_file_in_utf_16_is_read() {
+    let records = [record("A", "Debian:12", "a", "1")];
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("osv.json");
+    let text = format!("\u{feff}{}\r\n", json!(records));
+    let bytes = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+    fs::write(&path, bytes).unwrap();
+    assert_eq!(
+        read(&path).unwrap()[0].encode(),
+        import(&records)[0].encode()
+    );
+}
+
+#[test]
 fn a_later_record_withdraws_an_earlier_one() {
     let earlier = record("A", "Debian:12", "a", "1");
     let mut later = earlier.clone();
