@@ -1,34 +1,15 @@
 //! Wildcard patterns, as used in AWS policies and filters.
 
+use ::wildcard::WildcardBuilder;
+
 /// Returns whether `text` matches `pattern`, where `*` matches any number of characters and `?` matches one.
 #[must_use]
 pub fn matches(pattern: &str, text: &str) -> bool {
-    let (pattern, text): (Vec<char>, Vec<char>) =
-        (pattern.chars().collect(), text.chars().collect());
-    let (mut at, mut read) = (0, 0);
-    // The last `*` and the end of the text it has consumed. Only the last `*` ever needs backtracking.
-    let mut star: Option<(usize, usize)> = None;
-    while read < text.len() {
-        match pattern.get(at) {
-            Some('*') => {
-                star = Some((at, read));
-                at += 1;
-            }
-            Some(letter) if *letter == '?' || *letter == text[read] => {
-                at += 1;
-                read += 1;
-            }
-            _ => {
-                let Some((place, taken)) = star else {
-                    return false;
-                };
-                star = Some((place, taken + 1));
-                at = place + 1;
-                read = taken + 1;
-            }
-        }
-    }
-    pattern[at..].iter().all(|letter| *letter == '*')
+    let wildcard = WildcardBuilder::from_owned(pattern.chars().collect())
+        .without_escape()
+        .build();
+    let wildcard = wildcard.expect("only an escape can be invalid");
+    wildcard.is_match(&Vec::from_iter(text.chars()))
 }
 
 #[cfg(test)]
@@ -47,6 +28,7 @@ mod tests {
             ("a?c", "ac", false),
             ("ü*", "über", true),
             ("", "a", false),
+            ("a\\*", "a\\b", true),
             ("*a*a*a*a*a*a*a*a*b", &"a".repeat(2000), false),
         ] {
             assert_eq!(matches(pattern, text), fits, "{pattern} {text}");

@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 
 use regex::bytes::Regex;
+use wildcard::WildcardBuilder;
 
 use crate::expression;
 use crate::matcher::Matcher;
@@ -126,20 +127,11 @@ impl Test {
 }
 
 fn matches_glob(glob: &str, value: &str) -> bool {
-    let Some((prefix, rest)) = glob.split_once('*') else {
-        return glob == value;
-    };
-    let (middle, suffix) = rest.rsplit_once('*').unwrap_or(("", rest));
-    let inner = value
-        .strip_prefix(prefix)
-        .and_then(|rest| rest.strip_suffix(suffix));
-    inner
-        .and_then(|inner| {
-            middle
-                .split('*')
-                .try_fold(inner, |rest, part| Some(rest.split_once(part)?.1))
-        })
-        .is_some()
+    let wildcard = WildcardBuilder::new(glob.as_bytes())
+        .without_one_metasymbol()
+        .without_escape()
+        .build();
+    wildcard.is_ok_and(|wildcard| wildcard.is_match(value.as_bytes()))
 }
 
 #[derive(Debug, Clone)]
