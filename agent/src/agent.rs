@@ -9,6 +9,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use nix::mount::{MntFlags, umount2};
+use procfs::process::Process;
 use roadstead_client::proto::agent::TaskReport;
 use roadstead_client::{Backoff, ControlPlane, with_causes};
 use tokio::sync::{mpsc, watch};
@@ -485,15 +486,10 @@ fn remove_directory(directory: &Path) -> Result<(), AgentError> {
         path: directory.to_owned(),
         cause,
     };
-    let mounts = fs::read_to_string("/proc/self/mountinfo").map_err(error)?;
-    let mut points: Vec<&Path> = mounts
-        .lines()
-        .filter_map(|line| line.split(' ').nth(4))
-        .map(Path::new)
-        .filter(|point| point.starts_with(directory))
-        .collect();
-    points.reverse();
-    for point in points {
+    let mounts = Process::myself().and_then(|process| process.mountinfo());
+    let mounts = mounts.map_err(|cause| error(io::Error::other(cause)))?;
+    let points = mounts.0.iter().rev().map(|mount| &mount.mount_point);
+    for point in points.filter(|point| point.starts_with(directory)) {
         umount2(point, MntFlags::MNT_DETACH).map_err(|errno| error(errno.into()))?;
     }
     match fs::remove_dir_all(directory) {

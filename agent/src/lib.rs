@@ -14,6 +14,7 @@
 //! host  records               the machine, its identity, EC2 and shutdown; the task records on disk
 //! config                      settings
 //! task  image_name  subnet    a task's state, health and transitions; other plain types
+//! route_table                 the kernel's IPv4 routes
 //! ```
 
 mod agent;
@@ -25,6 +26,7 @@ mod image_name;
 mod logs;
 mod network;
 mod records;
+mod route_table;
 pub mod runtime;
 mod session;
 mod subnet;

@@ -7,10 +7,10 @@ mod kernel;
 mod policy;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
+use procfs::{Current as _, Meminfo};
 use roadstead_client::proto::agent::{DesiredTask, HostLoad, TaskReport};
 use roadstead_client::tick;
 use roadstead_client::with_causes;
@@ -77,14 +77,11 @@ impl Monitor {
     /// Returns the pause before the next poll.
     fn poll(&mut self, history: &mut History) -> Duration {
         let lacks_connections = self.relieve_connections(history);
-        let (now, meminfo) = (
-            Instant::now(),
-            fs::read_to_string("/proc/meminfo").unwrap_or_default(),
-        );
-        let Some(tasks) = self.cgroups.totals(None).filter(|_| !meminfo.is_empty()) else {
+        let now = Instant::now();
+        let (Some(tasks), Ok(memory)) = (self.cgroups.totals(None), Meminfo::current()) else {
             return Duration::from_secs(1);
         };
-        let host = kernel::host(tasks, &meminfo);
+        let host = kernel::host(tasks, &memory);
         let mut is_short = [host.lacks_memory(), host.lacks_threads(), lacks_connections];
 
         let is_due = history
@@ -99,7 +96,7 @@ impl Monitor {
             is_short[0] |= history.notes_kernel_kill(&report);
             if let Some(tasks) = self.measure(&report) {
                 self.evict(history, &host, &tasks);
-                self.limit(history, &host, &tasks, total_mib(&meminfo));
+                self.limit(history, &host, &tasks, total_mib(&memory));
                 self.score(history, &host, &tasks);
                 history.excess_mib = policy::excess_mib(history.excess_mib, &host, &tasks);
                 if history.measured_at.replace(now).is_none() {

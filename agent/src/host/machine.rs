@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::num::NonZero;
 
+use procfs::{Current as _, Meminfo};
 use roadstead_client::proto::agent::Register;
 
 use super::apparmor;
@@ -15,7 +16,7 @@ const UNITS_PER_CORE: u32 = 1024;
 pub(crate) fn register(config: &Config, container_instance_id: &str) -> Register {
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
     let cores = u32::try_from(cores).unwrap_or(1);
-    let meminfo = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
+    let detected_mib = Meminfo::current().map_or(0, |memory| total_mib(&memory));
     let mut attributes = HashMap::from([
         ("ecs.os-type".to_owned(), "linux".to_owned()),
         ("ecs.os-family".to_owned(), "LINUX".to_owned()),
@@ -47,10 +48,10 @@ pub(crate) fn register(config: &Config, container_instance_id: &str) -> Register
         host_name: host_name.to_string_lossy().into_owned(),
         address: config.address.to_string(),
         cpu_units: config.cpu_units.unwrap_or(cores * UNITS_PER_CORE),
-        memory_mib: config.memory_mib.unwrap_or_else(|| total_mib(&meminfo)),
+        memory_mib: config.memory_mib.unwrap_or(detected_mib),
         memory_reserve_mib: config
             .memory_mib
-            .map_or_else(|| reserve_mib(total_mib(&meminfo)), |_| 0),
+            .map_or_else(|| reserve_mib(detected_mib), |_| 0),
         reserved_ports: config
             .reserved_ports
             .iter()
@@ -125,15 +126,8 @@ fn architecture() -> &'static str {
     }
 }
 
-/// Parses the total memory in MiB from /proc/meminfo (proc(5)).
-pub(crate) fn total_mib(meminfo: &str) -> u32 {
-    u32::try_from(meminfo_bytes(meminfo, "MemTotal:") >> 20).unwrap_or(u32::MAX)
-}
-
-pub(crate) fn meminfo_bytes(meminfo: &str, name: &str) -> u64 {
-    let line = meminfo.lines().find_map(|line| line.strip_prefix(name));
-    let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());
-    kib.unwrap_or(0) * 1024
+pub(crate) fn total_mib(memory: &Meminfo) -> u32 {
+    u32::try_from(memory.mem_total >> 20).unwrap_or(u32::MAX)
 }
 
 /// Returns the memory that tasks leave to the system, containerd and Roadstead's roles.
@@ -169,11 +163,9 @@ mod tests {
     }
 
     #[test]
-    fn memory_is_read_in_mib() {
-        assert_eq!(
-            total_mib("MemTotal:       16384000 kB\nMemFree: 1 kB\n"),
-            16000
-        );
-        assert_eq!(total_mib(""), 0);
+    fn the_memory_of_this_host_is_detected() {
+        let address = std::net::Ipv4Addr::LOCALHOST.into();
+        let config = Config::new("default".into(), "/data".into(), address, "/ctl".into());
+        assert!((64..1 << 26).contains(&register(&config, "a1").memory_mib));
     }
 }

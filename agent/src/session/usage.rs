@@ -10,6 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use nix::sys::statvfs::statvfs;
+use procfs::process::Process;
+use procfs::{Current as _, CurrentSI as _, KernelStats, Meminfo, ProcResult, Uptime};
 use roadstead_client::proto::agent::agent_session_client::AgentSessionClient;
 use roadstead_client::proto::agent::{ReportUsageRequest, SampleUsage, TaskReport};
 use roadstead_client::proto::console::{ContainerUsage, InstanceUsage};
@@ -20,6 +22,7 @@ use tonic::transport::Channel;
 use tracing::debug;
 
 use crate::config::Config;
+use crate::route_table;
 use crate::runtime::Runtime;
 use crate::task::ContainerId;
 use crate::volumes::Volumes;
@@ -27,7 +30,7 @@ use crate::volumes::Volumes;
 /// Callers do not wait longer than this for a response.
 const DEADLINE: Duration = Duration::from_secs(3);
 /// Linux reports CPU times in hundredths of a second, regardless of the kernel's tick rate (proc(5), `USER_HZ`).
-const MICROSECONDS_PER_TICK: i64 = 10_000;
+const MICROSECONDS_PER_TICK: u64 = 10_000;
 /// The unit of /proc/diskstats, regardless of a disk's actual sector size.
 const BYTES_PER_SECTOR: u64 = 512;
 
@@ -81,10 +84,14 @@ pub(crate) async fn answer<R: Runtime>(
 
 /// Reads the usage of this host and of the containers that a report says are running.
 pub(crate) fn read(runtime: &impl Runtime, data_dir: &Path, report: &TaskReport) -> InstanceUsage {
-    let text = |path: &str| fs::read_to_string(path).unwrap_or_default();
-    let (memory_total, memory) = host_memory(&text("/proc/meminfo"));
-    let default_route = default_route(&text("/proc/net/route"));
-    let (received, sent) = traffic(&text("/proc/net/dev"), |name| default_route.contains(name));
+    let memory = Meminfo::current().ok();
+    let routes = route_table::read().unwrap_or_default();
+    let has_default_route = |name: &str| {
+        routes
+            .iter()
+            .any(|route| route.interface == name && route.destination.addr().is_unspecified())
+    };
+    let (received, sent) = traffic(Process::myself(), has_default_route);
     let mut networks = BTreeSet::from([network(None)]);
     let mut containers = Vec::new();
     for task in &report.tasks {
@@ -97,8 +104,7 @@ pub(crate) fn read(runtime: &impl Runtime, data_dir: &Path, report: &TaskReport)
             let process = usage.processes.first().copied();
             // Count each network namespace once, and skip the host's.
             let own = process.filter(|process| networks.insert(network(Some(*process))));
-            let own =
-                own.map(|process| traffic(&text(&format!("/proc/{process}/net/dev")), |_| true));
+            let own = own.map(|process| traffic(Process::new(process), |_| true));
             containers.push(ContainerUsage {
                 task: Some(task.task_id.clone()),
                 container: Some(container.name.clone()),
@@ -117,16 +123,16 @@ pub(crate) fn read(runtime: &impl Runtime, data_dir: &Path, report: &TaskReport)
         }
     }
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-    let (read, written) = disks(&text("/proc/diskstats"), |name| {
-        Path::new("/sys/block").join(name).join("device").exists()
-    });
+    let (read, written) = disks();
     let space = statvfs(data_dir).ok();
     InstanceUsage {
-        sampled_at_microseconds: uptime(&text("/proc/uptime")),
-        cpu_microseconds: busy(&text("/proc/stat")),
+        sampled_at_microseconds: uptime(),
+        cpu_microseconds: busy_time(),
         cpu_cores: whole(cores as u64),
-        memory_bytes: whole(memory),
-        memory_total_bytes: whole(memory_total),
+        memory_bytes: memory
+            .as_ref()
+            .and_then(|memory| whole(memory.mem_total.saturating_sub(memory.mem_available?))),
+        memory_total_bytes: memory.and_then(|memory| whole(memory.mem_total)),
         received_bytes: whole(received),
         sent_bytes: whole(sent),
         read_bytes: whole(read),
@@ -150,72 +156,41 @@ fn network(process: Option<i32>) -> Option<std::path::PathBuf> {
     fs::read_link(Path::new("/proc").join(process).join("ns/net")).ok()
 }
 
-/// Parses /proc/uptime, whose resolution is a hundredth of a second, into microseconds.
-fn uptime(text: &str) -> Option<i64> {
-    let (seconds, hundredths) = text.split_whitespace().next()?.split_once('.')?;
-    let hundredths: i64 = format!("{seconds}{hundredths}").parse().ok()?;
-    Some(hundredths * MICROSECONDS_PER_TICK)
+/// Returns the host's uptime in microseconds. Its resolution is a hundredth of a second.
+fn uptime() -> Option<i64> {
+    Uptime::current()
+        .ok()?
+        .uptime_duration()
+        .as_micros()
+        .try_into()
+        .ok()
 }
 
-/// Parses busy CPU time from the first line of /proc/stat: `cpu user nice system idle iowait irq softirq steal …`.
-fn busy(text: &str) -> Option<i64> {
-    let times = text.lines().next()?.strip_prefix("cpu ")?;
-    let times: Vec<i64> = times
-        .split_whitespace()
-        .filter_map(|time| time.parse().ok())
-        .collect();
-    let [user, nice, system, _idle, _waiting, irq, softirq, ..] = times.as_slice() else {
-        return None;
-    };
-    Some((user + nice + system + irq + softirq) * MICROSECONDS_PER_TICK)
+/// Returns the microseconds in which the host's CPUs were busy.
+fn busy_time() -> Option<i64> {
+    let cpu = KernelStats::current().ok()?.total;
+    whole((cpu.user + cpu.nice + cpu.system + cpu.irq? + cpu.softirq?) * MICROSECONDS_PER_TICK)
 }
 
-/// Parses total and used memory, in bytes, from /proc/meminfo.
-pub(crate) fn host_memory(text: &str) -> (u64, u64) {
-    let value = |name| crate::host::machine::meminfo_bytes(text, name);
-    let total = value("MemTotal:");
-    (total, total.saturating_sub(value("MemAvailable:")))
+/// Sums the bytes received and sent in a process's network namespace, excluding loopback.
+fn traffic(process: ProcResult<Process>, counts: impl Fn(&str) -> bool) -> (u64, u64) {
+    let devices = process.and_then(|process| process.dev_status());
+    devices
+        .unwrap_or_default()
+        .into_values()
+        .filter(|device| device.name != "lo" && counts(&device.name))
+        .fold((0, 0), |(received, sent), device| {
+            (received + device.recv_bytes, sent + device.sent_bytes)
+        })
 }
 
-/// Returns the interfaces that have a default route in /proc/net/route.
-fn default_route(text: &str) -> BTreeSet<String> {
-    let routes = text.lines().skip(1);
-    let default = routes.filter_map(|route| {
-        let mut fields = route.split_whitespace();
-        let (interface, destination) = (fields.next()?, fields.next()?);
-        (destination == "00000000").then(|| interface.to_owned())
-    });
-    default.collect()
-}
-
-/// Sums the bytes received and sent in /proc/net/dev, excluding loopback.
-fn traffic(text: &str, counts: impl Fn(&str) -> bool) -> (u64, u64) {
-    let interfaces = text.lines().filter_map(|line| {
-        let (name, counters) = line.split_once(':')?;
-        let name = name.trim();
-        let counters: Vec<&str> = counters.split_whitespace().collect();
-        let (received, sent) = (
-            counters.first()?.parse().ok()?,
-            counters.get(8)?.parse().ok()?,
-        );
-        (name != "lo" && counts(name)).then_some((received, sent))
-    });
-    interfaces.fold(
-        (0, 0),
-        |(received, sent), (more_received, more_sent): (u64, u64)| {
-            (received + more_received, sent + more_sent)
-        },
-    )
-}
-
-/// Sums the bytes read and written in /proc/diskstats. Skips partitions and mapped devices to avoid double counting.
-fn disks(text: &str, is_disk: impl Fn(&str) -> bool) -> (u64, u64) {
-    let disks = text.lines().filter_map(|line| {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        let bytes = |at: usize| Some(fields.get(at)?.parse::<u64>().ok()? * BYTES_PER_SECTOR);
-        is_disk(fields.get(2)?).then_some((bytes(5)?, bytes(9)?))
-    });
-    disks.fold((0, 0), |sum, disk| (sum.0 + disk.0, sum.1 + disk.1))
+/// Sums the bytes read and written. Skips partitions and mapped devices to avoid double counting.
+fn disks() -> (u64, u64) {
+    let mut disks = procfs::diskstats().unwrap_or_default();
+    disks.retain(|disk| Path::new(&format!("/sys/block/{}/device", disk.name)).exists());
+    let read: u64 = disks.iter().map(|disk| disk.sectors_read).sum();
+    let written: u64 = disks.iter().map(|disk| disk.sectors_written).sum();
+    (read * BYTES_PER_SECTOR, written * BYTES_PER_SECTOR)
 }
 
 #[cfg(test)]
@@ -223,18 +198,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_files_of_the_kernel_are_read() {
-        assert_eq!(uptime("12.34 50.00\n"), Some(12_340_000));
-        assert_eq!(busy("cpu  10 1 5 900 50 2 3 0 0 0\ncpu0 1"), Some(210_000));
-        let meminfo = "MemTotal:  1000 kB\nMemFree: 1 kB\nMemAvailable:  600 kB\n";
-        assert_eq!(host_memory(meminfo), (1_024_000, 409_600));
-        let dev = "Inter-| Receive\n face |bytes\n  lo: 9 0 0 0 0 0 0 0 9 0\n eth0: 5 0 0 0 0 0 0 0 7 0\nveth1:1 0 0 0 0 0 0 0 1 0\n";
-        assert_eq!(traffic(dev, |_| true), (6, 8));
-        let route =
-            "Iface\tDestination\tGateway\neth0\t00000000\t010011AC\nveth1\t000011AC\t00000000\n";
-        let default = default_route(route);
-        assert_eq!(traffic(dev, |name| default.contains(name)), (5, 7));
-        let stats = " 254 0 vda 7 0 2 9 8 0 4 9 0\n 254 1 vda1 7 0 2 9 8 0 4 9 0\n";
-        assert_eq!(disks(stats, |name| name == "vda"), (1024, 2048));
+    fn the_counters_of_this_kernel_are_read() {
+        assert!(uptime() > Some(0));
+        assert!(busy_time() > Some(0));
+        assert!(
+            Process::myself()
+                .unwrap()
+                .dev_status()
+                .unwrap()
+                .contains_key("lo")
+        );
+        assert_eq!(traffic(Process::myself(), |name| name == "lo"), (0, 0));
     }
 }

@@ -14,9 +14,10 @@ use roadstead_client::durable;
 use tracing::{info, warn};
 
 use super::Subnet;
+use crate::route_table::{self, Route};
 
 const SUBNET_FILE: &str = "subnet";
-const ROUTES: &str = "/proc/net/route";
+
 /// The candidate ranges. They avoid Docker's, which start at 172.17.0.0 and 192.168.0.0, and the commonly used
 /// 10.0.0.0.
 const FIRST: [(u8, u8, usize); 3] = [(10, 213, 40), (172, 28, 3), (100, 96, 20)];
@@ -48,15 +49,6 @@ pub enum SubnetTaken {
     },
 }
 
-/// A network that this host reaches by an interface.
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Route {
-    interface: String,
-    destination: Ipv4Net,
-    /// Whether the route has a gateway.
-    routed: bool,
-}
-
 /// Chooses and stores the bridge's subnet: the configured one, else the previous one, else a free one.
 ///
 /// # Errors
@@ -74,14 +66,17 @@ pub(crate) fn settle(
             cause,
         }
     };
-    let table = fs::read_to_string(ROUTES).map_err(file("read", Path::new(ROUTES)))?;
+    let mut routes = route_table::read().map_err(file("read", Path::new(route_table::PATH)))?;
+    // A route broader than /8 acts as a default route, and may overlap any subnet.
+    routes.retain(|route| route.destination.prefix_len() >= 8);
+
     let path = data_dir.join(SUBNET_FILE);
     let kept = match fs::read_to_string(&path) {
         Ok(text) => text.trim().parse().ok(),
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => None,
         Err(cause) => return Err(file("read", &path)(cause)),
     };
-    let subnet = choose(given, kept, bridge, &routes(&table))?;
+    let subnet = choose(given, kept, bridge, &routes)?;
     if kept != Some(subnet) {
         durable::replace(&path, subnet.to_string().as_bytes()).map_err(file("write", &path))?;
         info!(%subnet, "containers get addresses of this subnet");
@@ -164,36 +159,9 @@ fn overlap(one: Ipv4Net, other: Ipv4Net) -> bool {
     one.contains(&other) || other.contains(&one)
 }
 
-/// Parses the kernel's routing table: interface, destination, gateway, flags, …, mask, in hexadecimal and network byte
-/// order. Skips routes broader than /8, which act as default routes and may overlap any subnet.
-fn routes(table: &str) -> Vec<Route> {
-    let route = |line: &str| {
-        let fields: Vec<&str> = line.split_ascii_whitespace().collect();
-        let address = |at: usize| {
-            let field = fields.get(at)?;
-            let number = u32::from_str_radix(field, 16).ok()?;
-            Some(Ipv4Addr::from(number.to_ne_bytes()))
-        };
-        let destination = Ipv4Net::with_netmask(address(1)?, address(7)?).ok()?;
-        (destination.prefix_len() >= 8).then_some(Route {
-            interface: (*fields.first()?).to_owned(),
-            destination,
-            routed: !address(2)?.is_unspecified(),
-        })
-    };
-    table.lines().skip(1).filter_map(route).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    const DEFAULT_VPC: &str =
-        "Iface Destination Gateway Flags RefCnt Use Metric Mask MTU Window IRTT
-eth0 00000000 01101FAC 0003 0 0 0 00000000 0 0 0
-eth0 00101FAC 00000000 0001 0 0 0 00F0FFFF 0 0 0
-dev0 0000D50A 00000000 0001 0 0 0 0000FFFF 0 0 0
-";
 
     fn subnet(text: &str) -> Subnet {
         text.parse().unwrap()
@@ -205,15 +173,6 @@ dev0 0000D50A 00000000 0001 0 0 0 0000FFFF 0 0 0
             destination: destination.parse().unwrap(),
             routed: false,
         }
-    }
-
-    #[test]
-    fn the_kernels_table_is_read_without_the_default_route() {
-        let expected = [
-            route("eth0", "172.31.16.0/20"),
-            route("dev0", "10.213.0.0/16"),
-        ];
-        assert_eq!(routes(DEFAULT_VPC), expected);
     }
 
     #[test]

@@ -2,19 +2,21 @@
 
 use std::fs;
 
+use procfs::Meminfo;
+use procfs::process::Process;
+
 use super::policy::Host;
-use crate::host::machine::meminfo_bytes;
 use crate::runtime::containerd::Totals;
 
-pub(super) fn host(mut tasks: Totals, meminfo: &str) -> Host {
-    tasks.memory_limit = tasks.memory_limit.min(meminfo_bytes(meminfo, "MemTotal:"));
+pub(super) fn host(mut tasks: Totals, memory: &Meminfo) -> Host {
+    tasks.memory_limit = tasks.memory_limit.min(memory.mem_total);
     // With a swappiness of 0, the kernel kills at a cgroup's limit instead of swapping.
-    let swap = Some(meminfo_bytes(meminfo, "SwapFree:"))
-        .filter(|free| *free > 0 && sysctl("vm/swappiness") != Some(0));
+    let swap =
+        Some(memory.swap_free).filter(|free| *free > 0 && sysctl("vm/swappiness") != Some(0));
 
     Host {
         tasks,
-        available_bytes: meminfo_bytes(meminfo, "MemAvailable:") + zfs_cache_bytes().unwrap_or(0),
+        available_bytes: memory.mem_available.unwrap_or(0) + zfs_cache_bytes().unwrap_or(0),
         free_swap_bytes: swap.unwrap_or(0),
     }
 }
@@ -36,8 +38,8 @@ fn zfs_cache_bytes() -> Option<u64> {
 
 /// Returns the size by which the OOM killer ranks a process.
 pub(super) fn process_bytes(process: i32) -> Option<u64> {
-    let status = fs::read_to_string(format!("/proc/{process}/status")).ok()?;
-    Some(meminfo_bytes(&status, "VmRSS:") + meminfo_bytes(&status, "VmSwap:"))
+    let status = Process::new(process).ok()?.status().ok()?;
+    Some((status.vmrss? + status.vmswap.unwrap_or(0)) * 1024)
 }
 
 pub(super) fn set_oom_score(process: i32, score: i32) {

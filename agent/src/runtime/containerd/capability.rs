@@ -1,72 +1,27 @@
 //! The capabilities that this machine can give. A container inherits containerd's bounding set, and the agent's own containerd
 //! inherits the agent's.
 
-use std::fs;
-
 use nix::unistd::Pid;
 use oci_spec::runtime::Capability;
+use procfs::ProcResult;
+use procfs::process::Process;
 use roadstead_client::proto::ecs::ContainerDefinition;
+use rustix::thread::CapabilitySet;
 
 use super::spec::capability;
 
-/// Indexed by the kernel's capability number (capabilities(7)).
-const NAMES: [&str; 41] = [
-    "CHOWN",
-    "DAC_OVERRIDE",
-    "DAC_READ_SEARCH",
-    "FOWNER",
-    "FSETID",
-    "KILL",
-    "SETGID",
-    "SETUID",
-    "SETPCAP",
-    "LINUX_IMMUTABLE",
-    "NET_BIND_SERVICE",
-    "NET_BROADCAST",
-    "NET_ADMIN",
-    "NET_RAW",
-    "IPC_LOCK",
-    "IPC_OWNER",
-    "SYS_MODULE",
-    "SYS_RAWIO",
-    "SYS_CHROOT",
-    "SYS_PTRACE",
-    "SYS_PACCT",
-    "SYS_ADMIN",
-    "SYS_BOOT",
-    "SYS_NICE",
-    "SYS_RESOURCE",
-    "SYS_TIME",
-    "SYS_TTY_CONFIG",
-    "MKNOD",
-    "LEASE",
-    "AUDIT_WRITE",
-    "AUDIT_CONTROL",
-    "SETFCAP",
-    "MAC_OVERRIDE",
-    "MAC_ADMIN",
-    "SYSLOG",
-    "WAKE_ALARM",
-    "BLOCK_SUSPEND",
-    "AUDIT_READ",
-    "PERFMON",
-    "BPF",
-    "CHECKPOINT_RESTORE",
-];
-
 pub(super) fn of_machine() -> Vec<Capability> {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    in_bounding_set(&status)
+    bounding_set(Process::myself()).map_or_else(Vec::new, list)
 }
 
 /// Returns the bounding set of a process, or `None` if it has exited.
 pub(super) fn of_process(pid: Pid) -> Option<Vec<Capability>> {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-    Some(in_bounding_set(&status))
+    bounding_set(Process::new(pid.as_raw())).map(list)
 }
 
 pub(super) fn has_fewer_than_agent(pid: Pid) -> bool {
-    of_process(pid).is_some_and(|held| !of_machine().iter().all(|own| held.contains(own)))
+    let sets = bounding_set(Process::new(pid.as_raw())).zip(bounding_set(Process::myself()));
+    sets.is_some_and(|(other, own)| !other.contains(own))
 }
 
 /// Returns the capabilities that a container cannot start without. `privileged` and `ALL` mean those that are available.
@@ -109,13 +64,15 @@ pub(super) fn check(
     Err(MissingCapabilities { names, unit })
 }
 
-fn in_bounding_set(status: &str) -> Vec<Capability> {
-    let mask = status.lines().find_map(|line| line.strip_prefix("CapBnd:"));
-    let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-    let mask = mask.unwrap_or(0);
-    let names = NAMES.iter().enumerate();
-    let held = names.filter(|(number, _)| mask >> number & 1 == 1);
-    held.filter_map(|(_, name)| capability(name)).collect()
+fn bounding_set(process: ProcResult<Process>) -> Option<CapabilitySet> {
+    let mask = process.ok()?.status().ok()?.capbnd?;
+    Some(CapabilitySet::from_bits_retain(mask))
+}
+
+fn list(set: CapabilitySet) -> Vec<Capability> {
+    set.iter_names()
+        .filter_map(|(name, _)| capability(name))
+        .collect()
 }
 
 #[cfg(test)]
@@ -150,7 +107,7 @@ mod tests {
 
     #[test]
     fn the_mask_of_the_kernel_is_read_by_its_numbers() {
-        let held = in_bounding_set("CapEff:\t0\nCapBnd:\t0000010000200001\n");
+        let held = list(CapabilitySet::from_bits_retain(0x100_0020_0001));
         assert_eq!(
             held,
             [
@@ -159,7 +116,10 @@ mod tests {
                 Capability::CheckpointRestore
             ]
         );
-        let all = in_bounding_set("CapBnd:\t000001ffffffffff\n");
-        assert_eq!(all.len(), NAMES.len());
+        assert_eq!(
+            list(CapabilitySet::from_bits_retain(0x1ff_ffff_ffff)).len(),
+            41
+        );
+        assert!(bounding_set(Process::myself()).is_some());
     }
 }

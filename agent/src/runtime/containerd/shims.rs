@@ -63,23 +63,23 @@ impl Shims {
 
     /// Returns each running shim's PID and container ID.
     fn running(&self) -> Vec<(Pid, ContainerId)> {
-        let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
+        let processes = procfs::process::all_processes()
+            .into_iter()
+            .flatten()
+            .flatten();
         let shims = processes.filter_map(|process| {
-            let pid: i32 = process.file_name().to_str()?.parse().ok()?;
-            let line = fs::read(process.path().join("cmdline")).ok()?;
-            Some((Pid::from_raw(pid), self.container_of(&line)?))
+            let container = self.container_of(&process.cmdline().ok()?)?;
+            Some((Pid::from_raw(process.pid()), container))
         });
         shims.collect()
     }
 
-    /// Extracts the container ID from a shim's NUL-separated command line. Ignores other users of the namespace, whose
+    /// Extracts the container ID from a shim's command line. Ignores other users of the namespace, whose
     /// IDs have another format.
-    fn container_of(&self, line: &[u8]) -> Option<ContainerId> {
-        let line = String::from_utf8_lossy(line);
-        let arguments: Vec<&str> = line.split('\0').collect();
+    fn container_of(&self, arguments: &[String]) -> Option<ContainerId> {
         let value = |flag: &str| {
-            let at = arguments.iter().position(|argument| *argument == flag)?;
-            arguments.get(at + 1).copied()
+            let at = arguments.iter().position(|argument| argument == flag)?;
+            arguments.get(at + 1).map(String::as_str)
         };
         let ours = arguments.first()?.contains("containerd-shim")
             && value("-namespace") == Some(&self.namespace)
@@ -108,7 +108,8 @@ mod tests {
             )
         };
         let line = |namespace: &str, address: &str| running("a1-0", namespace, address);
-        let of = |line: String| shims.container_of(line.as_bytes());
+        let of =
+            |line: String| shims.container_of(&Vec::from_iter(line.split('\0').map(str::to_owned)));
         assert_eq!(of(line("rs", "/run/c.sock")), ContainerId::parse("a1-0"));
         assert_eq!(of(running("foo", "rs", "/run/c.sock")), None);
         assert_eq!(of(line("rs2", "/run/c.sock")), None);

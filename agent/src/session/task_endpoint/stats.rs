@@ -1,17 +1,18 @@
 //! The metadata endpoint's `/stats` and `/task/stats`, in the format of Docker's statistics, which ECS passes on.
 
-use std::collections::BTreeMap;
-use std::fs;
+use std::collections::{BTreeMap, HashMap};
 use std::num::NonZero;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
+use procfs::net::DeviceStatus;
+use procfs::process::Process;
+use procfs::{Current as _, CurrentSI as _, KernelStats, Meminfo};
 use serde_json::{Map, Value, json};
 
 use crate::runtime::containerd::Containerd;
 use crate::runtime::{Runtime as _, Usage};
-use crate::session::usage::host_memory;
 use crate::task::ContainerId;
 
 /// /proc/stat counts in hundredths of a second.
@@ -20,17 +21,6 @@ const NANOSECONDS_PER_TICK: u64 = 10_000_000;
 const NEVER: &str = "0001-01-01T00:00:00Z";
 /// The previous sample of a container is dropped after this long.
 const RETENTION: Duration = Duration::from_mins(10);
-/// Docker's names for the columns of /proc/net/dev, with their positions.
-const NETWORK_COUNTERS: [(&str, usize); 8] = [
-    ("rx_bytes", 0),
-    ("rx_packets", 1),
-    ("rx_errors", 2),
-    ("rx_dropped", 3),
-    ("tx_bytes", 8),
-    ("tx_packets", 9),
-    ("tx_errors", 10),
-    ("tx_dropped", 11),
-];
 
 /// Measures containers. Clients compute CPU usage from two samples, so each response includes the previous one.
 #[derive(Debug)]
@@ -86,16 +76,16 @@ impl Stats {
 
 impl Sample {
     fn read(usage: Usage) -> Self {
-        let text = |path: &str| fs::read_to_string(path).unwrap_or_default();
-        let devices = usage
+        let process = usage
             .processes
             .first()
-            .map(|process| text(&format!("/proc/{process}/net/dev")));
+            .and_then(|pid| Process::new(*pid).ok());
+        let devices = process.and_then(|process| process.dev_status().ok());
         Self {
             at: SystemTime::now(),
-            host_cpu_nanoseconds: host_cpu_ticks(&text("/proc/stat")) * NANOSECONDS_PER_TICK,
-            host_memory_bytes: host_memory(&text("/proc/meminfo")).0,
-            networks: networks(devices.as_deref().unwrap_or_default()),
+            host_cpu_nanoseconds: host_cpu_ticks().unwrap_or(0) * NANOSECONDS_PER_TICK,
+            host_memory_bytes: Meminfo::current().map_or(0, |memory| memory.mem_total),
+            networks: networks(devices.unwrap_or_default()),
             usage,
         }
     }
@@ -160,30 +150,44 @@ impl Sample {
 }
 
 /// Adds up the first line of /proc/stat as Docker does, idle time included.
-fn host_cpu_ticks(stat: &str) -> u64 {
-    let times = stat.split_whitespace().skip(1).take(7);
-    times.filter_map(|time| time.parse::<u64>().ok()).sum()
+fn host_cpu_ticks() -> Option<u64> {
+    let cpu = KernelStats::current().ok()?.total;
+    Some(cpu.user + cpu.nice + cpu.system + cpu.idle + cpu.iowait? + cpu.irq? + cpu.softirq?)
 }
 
-fn networks(devices: &str) -> BTreeMap<String, BTreeMap<&'static str, u64>> {
-    let interfaces = devices.lines().filter_map(|line| {
-        let (name, counters) = line.split_once(':')?;
-        let counters: Vec<&str> = counters.split_whitespace().collect();
-        let named = NETWORK_COUNTERS
-            .iter()
-            .map(|(key, at)| Some((*key, counters.get(*at)?.parse().ok()?)));
-        Some((name.trim().to_owned(), named.collect::<Option<_>>()?))
-    });
-    interfaces.filter(|(name, _)| name != "lo").collect()
+/// Returns the counters of each interface except loopback, by Docker's names.
+fn networks(
+    mut devices: HashMap<String, DeviceStatus>,
+) -> BTreeMap<String, BTreeMap<&'static str, u64>> {
+    devices.remove("lo");
+    let counters = |device: DeviceStatus| {
+        BTreeMap::from([
+            ("rx_bytes", device.recv_bytes),
+            ("rx_packets", device.recv_packets),
+            ("rx_errors", device.recv_errs),
+            ("rx_dropped", device.recv_drop),
+            ("tx_bytes", device.sent_bytes),
+            ("tx_packets", device.sent_packets),
+            ("tx_errors", device.sent_errs),
+            ("tx_dropped", device.sent_drop),
+        ])
+    };
+    devices
+        .into_iter()
+        .map(|(name, device)| (name, counters(device)))
+        .collect()
 }
 
 #[cfg(test)]
 mod tests {
+    use procfs::FromRead as _;
+    use procfs::net::InterfaceDeviceStatus;
+
     use super::*;
 
     fn sample(second: u64, cpu_microseconds: u64, received: u64) -> Sample {
         let devices = format!(
-            "face |bytes\n lo: 9 0 0 0 0 0 0 0 9 0 0 0\n eth0: {received} 1 0 0 0 0 0 0 70 2 0 0\n"
+            "Inter-|\n face |bytes\n lo: 9 0 0 0 0 0 0 0 9 0 0 0 0 0 0 0\n eth0: {received} 1 0 0 0 0 0 0 70 2 0 0 0 0 0 0\n"
         );
         Sample {
             at: SystemTime::UNIX_EPOCH + Duration::from_secs(second),
@@ -192,10 +196,13 @@ mod tests {
                 memory_bytes: 4096,
                 ..Usage::default()
             },
-            host_cpu_nanoseconds: host_cpu_ticks(&format!("cpu  {second}00 0 0 0 0 0 0 5 5"))
-                * NANOSECONDS_PER_TICK,
+            host_cpu_nanoseconds: second * 100 * NANOSECONDS_PER_TICK,
             host_memory_bytes: 1 << 30,
-            networks: networks(&devices),
+            networks: networks(
+                InterfaceDeviceStatus::from_read(devices.as_bytes())
+                    .unwrap()
+                    .0,
+            ),
         }
     }
 

@@ -7,8 +7,8 @@
 //! any killed child for a crashed backend.
 
 use std::collections::BTreeSet;
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{fs, thread};
 
 use nix::sys::signal::{self, Signal};
 use nix::unistd::Pid;
@@ -138,11 +138,12 @@ fn of_session(leader: i32, all: &[Process]) -> BTreeSet<i32> {
 
 /// Returns the children that have exited and are not reaped yet. A cgroup does not list them.
 fn zombies(parent: Process) -> Vec<Process> {
-    let children = fs::read_to_string(format!("/proc/{0}/task/{0}/children", parent.pid));
+    let children = procfs::process::Process::new(parent.pid)
+        .and_then(|process| process.task_main_thread()?.children());
     children
         .unwrap_or_default()
-        .split_whitespace()
-        .filter_map(|pid| pid.parse().ok())
+        .into_iter()
+        .map(u32::cast_signed)
         .filter(|pid| read(*pid).is_none())
         .map(|pid| Process {
             pid,
@@ -152,26 +153,16 @@ fn zombies(parent: Process) -> Vec<Process> {
         .collect()
 }
 
+/// Returns `None` for a zombie process.
 fn read(pid: i32) -> Option<Process> {
-    parse(pid, &fs::read_to_string(format!("/proc/{pid}/stat")).ok()?)
-}
-
-/// Parses `/proc/PID/stat` (proc(5)). The name may contain any character, and is followed by the state, parent, process
-/// group and session. Skips zombie processes.
-fn parse(pid: i32, stat: &str) -> Option<Process> {
-    let (_, rest) = stat.rsplit_once(')')?;
-    let mut fields = rest.split_whitespace();
-    let state = fields.next()?;
-    let parent = fields.next()?.parse().ok()?;
-    let session = fields.nth(1)?.parse().ok()?;
-    let process = Process {
+    let stat = procfs::process::Process::new(pid).ok()?.stat().ok()?;
+    (!matches!(stat.state, 'Z' | 'X')).then_some(Process {
         pid,
-        parent,
-        session,
+        parent: stat.ppid,
+        session: stat.session,
         // A parent in vfork(2) cannot stop before its child runs a program.
-        is_stopped: matches!(state, "T" | "t" | "D"),
-    };
-    (!matches!(state, "Z" | "X")).then_some(process)
+        is_stopped: matches!(stat.state, 'T' | 't' | 'D'),
+    })
 }
 
 #[cfg(test)]
@@ -180,16 +171,20 @@ mod tests {
 
     #[test]
     fn a_session_has_its_orphans_and_the_descendants_that_left_it() {
-        let lines = [
-            (1, "1 (init) S 0 1 1 0"),
-            (7, "7 (sh) S 900 7 7 0"),
-            (8, "8 (a) b) (c) S 1 7 7 0"),
-            (9, "9 (left) S 7 9 9 0"),
-            (10, "10 (its child) S 9 9 9 0"),
-            (11, "11 (dead) Z 7 7 7 0"),
-            (12, "12 (web) S 1 1 1 0"),
-        ];
-        let all: Vec<Process> = lines.iter().filter_map(|(pid, s)| parse(*pid, s)).collect();
+        let all = [
+            (1, 0, 1),
+            (7, 900, 7),
+            (8, 1, 7),
+            (9, 7, 9),
+            (10, 9, 9),
+            (12, 1, 1),
+        ]
+        .map(|(pid, parent, session)| Process {
+            pid,
+            parent,
+            session,
+            is_stopped: false,
+        });
         assert_eq!(of_session(7, &all), BTreeSet::from([7, 8, 9, 10]));
     }
 }
