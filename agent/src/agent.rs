@@ -2,7 +2,6 @@
 
 mod host_parts;
 
-use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,6 +26,7 @@ use crate::host::{end_notice, machine};
 use crate::logs::forwarding::Forwarding;
 use crate::network::{Network, NetworkError, TaskNetwork, peers};
 use crate::records::{RecordError, Records};
+use crate::runtime::RuntimeError;
 use crate::runtime::cluster_registry::{ClusterRegistry, prefetch};
 use crate::runtime::containerd::{
     Containerd, ContainerdError, ImageError, Images, ManagedContainerd, ManagedContainerdError,
@@ -34,7 +34,6 @@ use crate::runtime::containerd::{
 };
 use crate::runtime::image_retention::ImageRetention;
 use crate::runtime::secrets::Secrets;
-use crate::runtime::{Runtime, RuntimeError};
 use crate::session::streams::Streams;
 use crate::session::task_endpoint::{Stats, TaskEndpoint};
 use crate::session::{Session, usage};
@@ -110,7 +109,7 @@ pub async fn run(
     let own = (config.containerd == config::Containerd::Own)
         .then(|| ManagedContainerd::from_config(&config));
     if let Some(own) = &own {
-        let Some(started) = until(&stop, own.ensure()).await else {
+        let Some(started) = stop.run_until_cancelled(own.ensure()).await else {
             return Ok(());
         };
         started?;
@@ -130,7 +129,12 @@ pub async fn run(
     let network = Arc::new(Network::new(&config)?);
     roadstead_client::spawn(keep_network(Arc::clone(&network), stop.clone()));
     let task_network = start_task_network(&config, &network);
-    let Some(task_network) = until(&ending.asked, task_network).await.transpose()? else {
+    let Some(task_network) = ending
+        .asked
+        .run_until_cancelled(task_network)
+        .await
+        .transpose()?
+    else {
         return Ok(());
     };
     roadstead_client::spawn(
@@ -149,13 +153,20 @@ pub async fn run(
         Arc::clone(&listener),
         config.data_dir.clone(),
     ));
-    let Some(runtime) = until(&ending.asked, connect(&config, &network, &registry)).await else {
+    let Some(runtime) = ending
+        .asked
+        .run_until_cancelled(connect(&config, &network, &registry))
+        .await
+    else {
         return Ok(());
     };
     let runtime = Arc::new(runtime);
     let stats = Stats::new(Arc::clone(&runtime));
     let endpoint = TaskEndpoint::new(control_plane.clone(), container_instance, stats);
-    roadstead_client::spawn(keep_endpoint(endpoint, network.gateway(), stop.clone()));
+    roadstead_client::spawn(
+        stop.clone()
+            .run_until_cancelled_owned(endpoint.run(network.gateway())),
+    );
     let images = ImageRetention {
         images: runtime.images(),
         control_plane: control_plane.clone(),
@@ -168,36 +179,12 @@ pub async fn run(
     let prefetches = prefetch::run(Arc::clone(&registry), runtime.images());
     roadstead_client::spawn(stop.clone().run_until_cancelled_owned(prefetches));
     let parts = HostParts {
-        containerd: Arc::clone(&runtime),
+        containerd: runtime,
         network,
         registry,
         listener,
     };
-    Box::pin(serve(
-        &config,
-        identity,
-        runtime,
-        Some(parts),
-        control_plane,
-        &ending,
-    ))
-    .await
-}
-
-/// Runs an agent on any runtime, such as the fake one, until `stop` is cancelled.
-///
-/// # Errors
-/// Fails if the agent cannot start.
-pub async fn run_on<R: Runtime>(
-    config: Config,
-    runtime: Arc<R>,
-    control_plane: ControlPlane,
-    stop: CancellationToken,
-) -> Result<(), AgentError> {
-    config.check()?;
-    let identity = Identity::load(&config.data_dir)?;
-    let ending = ShutdownSignals::at(&stop);
-    serve(&config, identity, runtime, None, control_plane, &ending).await
+    Box::pin(serve(&config, identity, parts, control_plane, &ending)).await
 }
 
 async fn keep_images(
@@ -206,15 +193,11 @@ async fn keep_images(
     stop: CancellationToken,
 ) {
     let both = async { tokio::join!(images.keep(), images.pull_spares(&registry)) };
-    until(&stop, both).await;
-}
-
-async fn keep_endpoint(endpoint: TaskEndpoint, gateway: Ipv4Addr, stop: CancellationToken) {
-    until(&stop, endpoint.run(gateway)).await;
+    stop.run_until_cancelled(both).await;
 }
 
 async fn keep_network(network: Arc<Network>, stop: CancellationToken) {
-    if let Some(Err(error)) = until(&stop, network.keep()).await {
+    if let Some(Err(error)) = stop.run_until_cancelled(network.keep()).await {
         warn!(
             error = with_causes(&error),
             "cannot watch this host's firewall for changes; restart the agent after a change"
@@ -222,14 +205,14 @@ async fn keep_network(network: Arc<Network>, stop: CancellationToken) {
     }
 }
 
-async fn serve<R: Runtime>(
+async fn serve(
     config: &Config,
     identity: Identity,
-    runtime: Arc<R>,
-    host: Option<HostParts>,
+    host: HostParts,
     control_plane: ControlPlane,
     ending: &ShutdownSignals,
 ) -> Result<(), AgentError> {
+    let runtime = &host.containerd;
     let records = Records::open(config.tasks_dir())?;
     let pool = Pool::new(
         config.subnet.unwrap_or_default(),
@@ -245,15 +228,21 @@ async fn serve<R: Runtime>(
         stopped_task_bytes: machine::share_of_disk(&config.data_dir, config.stopped_task_share),
     };
     let mut streams = Streams {
-        runtime: Arc::clone(&runtime),
+        runtime: Arc::clone(runtime),
         records: records.clone(),
         volumes: volumes.clone(),
         volume_host: None,
         control_plane: control_plane.clone(),
     };
-    let sampled = Arc::clone(&runtime);
-    let restore = Engine::restore(runtime, records.clone(), pool, volumes.clone(), settings);
-    let Some(engine) = until(&ending.asked, restore).await else {
+    let sampled = Arc::clone(runtime);
+    let restore = Engine::restore(
+        Arc::clone(runtime),
+        records.clone(),
+        pool,
+        volumes.clone(),
+        settings,
+    );
+    let Some(engine) = ending.asked.run_until_cancelled(Box::pin(restore)).await else {
         return Ok(());
     };
     let (desired, wanted) = watch::channel(None);
@@ -273,21 +262,16 @@ async fn serve<R: Runtime>(
         pressure,
     };
     let newest = reported.clone();
-    let (network, registry) = host
-        .as_ref()
-        .map(|host| (Arc::clone(&host.network), Arc::clone(&host.registry)))
-        .unzip();
+
     let mut register = machine::register(config, &identity.container_instance_id);
     register
         .attributes
         .extend(crate::runtime::containerd::launch::open_files::attribute(
             config,
         ));
-    if registry.is_some() {
-        register
-            .attributes
-            .insert(prefetch::CAPABILITY.to_owned(), String::new());
-    }
+    register
+        .attributes
+        .insert(prefetch::CAPABILITY.to_owned(), String::new());
     let forwarding = Arc::new(Forwarding::default());
     let forward =
         Box::pin(Arc::clone(&forwarding).run(records.clone(), register.host_name.clone()));
@@ -309,14 +293,12 @@ async fn serve<R: Runtime>(
         load: watch::Sender::default().subscribe(),
         streams: open_stream,
         usage: ask_usage,
-        network,
-        registry,
+        network: Some(Arc::clone(&host.network)),
+        registry: Some(Arc::clone(&host.registry)),
         revision: 0,
     };
-    if let Some(host) = host {
-        host.start_pressure_monitor(config, &mut session, disk.evictions.clone(), &ending.now);
-        streams.volume_host = Some(host.start_volume_services(config, &mut session, &ending.now));
-    }
+    host.start_pressure_monitor(config, &mut session, disk.evictions.clone(), &ending.now);
+    streams.volume_host = Some(host.start_volume_services(config, &mut session, &ending.now));
     info!(
         container_instance = session.register.container_instance_id,
         cluster = config.cluster,
@@ -338,12 +320,11 @@ async fn serve<R: Runtime>(
     // The engine publishes its adopted tasks before the session can report.
     tokio::join!(
         work,
-        until(
-            &ending.now,
-            end_notice::watch(&config.end_notices, announce)
-        ),
-        until(&ending.now, disk.run()),
-        until(&ending.now, forward),
+        ending
+            .now
+            .run_until_cancelled(end_notice::watch(&config.end_notices, announce)),
+        ending.now.run_until_cancelled(disk.run()),
+        ending.now.run_until_cancelled(forward),
         session.run(&ending.now),
         streams.run(asked, &ending.now),
         usage::answer(sampled, config, newest, usage_asked, &ending.now)
@@ -470,13 +451,6 @@ async fn start_task_network(
             }
             result => return result,
         }
-    }
-}
-
-async fn until<T>(stop: &CancellationToken, work: impl Future<Output = T>) -> Option<T> {
-    tokio::select! {
-        () = stop.cancelled() => None,
-        done = work => Some(done),
     }
 }
 

@@ -8,7 +8,7 @@
 //! diagnostics                 `ctl doctor`, `ctl drill` and a restored control plane's questions about this host
 //! engine                      the loop that owns the tasks, its planner, and eviction
 //! volume_jobs                 snapshots, moves and fencing
-//! runtime                     containerd or a fake: images, the OCI specification, secrets and GPUs
+//! runtime                     containerd: images, the OCI specification, secrets and GPUs
 //! logs                        writes, reads and forwards container logs
 //! network  volumes            links, firewall, DNS and connections between agents; volume directories
 //! host  records               the machine, its identity, EC2 and shutdown; the task records on disk
@@ -34,9 +34,7 @@ mod task;
 mod volume_jobs;
 mod volumes;
 
-pub use agent::{
-    AgentError, import_image, kept_volumes, list_images, remove, remove_image, run, run_on,
-};
+pub use agent::{AgentError, import_image, kept_volumes, list_images, remove, remove_image, run};
 pub use config::MetadataAccess;
 pub use config::TerminationNotice;
 pub use config::{Config, ConfigError, Containerd};

@@ -6,7 +6,6 @@
 pub(crate) mod archives;
 pub(crate) mod cluster_registry;
 pub mod containerd;
-pub mod fake;
 pub(crate) mod gpu;
 pub(crate) mod image_retention;
 pub(crate) mod init;

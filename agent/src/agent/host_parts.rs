@@ -1,4 +1,4 @@
-//! The parts that an agent has only on a real host, and the wiring of the services that need them.
+//! The parts of an agent that act on the host, and the wiring of the services that need them.
 
 use std::sync::Arc;
 

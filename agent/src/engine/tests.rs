@@ -1,13 +1,15 @@
 //! Engine tests, using the fake runtime and a paused clock.
 
+mod fake;
+
 use roadstead_client::proto::agent::ObservedTask;
 use tokio::task::JoinHandle;
 
 use super::*;
-use crate::runtime::fake::{Behaviour, Fake};
 use crate::task::Exit;
 use crate::task::fixture::desired;
 use crate::volumes::Volumes;
+use fake::{Behaviour, Fake};
 
 struct Bench {
     fake: Fake,

@@ -25,15 +25,6 @@ pub(crate) struct ShutdownSignals {
 }
 
 impl ShutdownSignals {
-    /// Returns signals that stop the agent without checking for a host shutdown.
-    pub(crate) fn at(stop: &CancellationToken) -> Self {
-        Self {
-            asked: stop.clone(),
-            leaving: CancellationToken::new(),
-            now: stop.child_token(),
-        }
-    }
-
     /// Waits for a stop request, then cancels `leaving` if the host is shutting down, or `now` otherwise.
     pub(crate) async fn decide(self) {
         tokio::select! {

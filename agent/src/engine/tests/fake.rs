@@ -1,4 +1,4 @@
-//! A fake container runtime for tests and cluster simulations.
+//! A fake container runtime.
 //!
 //! Containers are timers whose behaviour is configured per image. By default, they run until stopped. Clones share one
 //! simulated host, so a test can drop an agent and let another adopt its containers.
@@ -13,9 +13,8 @@ use roadstead_client::proto::stream::{End, Execute};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::{Launch, Runtime, RuntimeError};
-use crate::runtime::Usage;
 use crate::runtime::stream::{Incoming, Outgoing, failed};
+use crate::runtime::{Cause, Launch, Runtime, RuntimeError, Usage};
 use crate::task::health::{Probe, ProbeResult};
 use crate::task::{Attachment, ContainerId, ContainerProgress, Exit, Image, TaskId};
 
@@ -24,19 +23,19 @@ const SIGKILL: i32 = 9;
 
 /// How the containers of an image behave.
 #[derive(Debug, Clone, Default)]
-pub struct Behaviour {
+pub(super) struct Behaviour {
     /// Makes pulls fail with this error.
-    pub pull_error: Option<String>,
+    pub(super) pull_error: Option<String>,
     /// Makes starts fail with this error.
-    pub start_error: Option<String>,
-    pub start_takes: Duration,
+    pub(super) start_error: Option<String>,
+    pub(super) start_takes: Duration,
     /// Makes the container exit after a delay.
-    pub exits: Option<(Duration, Exit)>,
-    pub ignores_stop_signal: bool,
+    pub(super) exits: Option<(Duration, Exit)>,
+    pub(super) ignores_stop_signal: bool,
     /// Simulates OOM kills of processes other than the main one.
-    pub had_kills_for_memory: bool,
+    pub(super) had_kills_for_memory: bool,
     /// Makes health checks fail.
-    pub sick: bool,
+    pub(super) sick: bool,
 }
 
 #[derive(Debug, Default)]
@@ -49,7 +48,7 @@ struct Machine {
 
 /// A simulated host.
 #[derive(Debug, Clone)]
-pub struct Fake {
+pub(super) struct Fake {
     machine: Arc<Mutex<Machine>>,
 }
 
@@ -67,7 +66,7 @@ impl Default for Fake {
 
 impl Fake {
     /// Sets the behaviour of an image's future containers.
-    pub fn behave(&self, image: &str, behaviour: Behaviour) {
+    pub(super) fn behave(&self, image: &str, behaviour: Behaviour) {
         self.machine
             .lock()
             .images
@@ -75,12 +74,12 @@ impl Fake {
     }
 
     /// Makes the runtime reachable or unreachable. Containers are unaffected.
-    pub fn reachable(&self, reachable: bool) {
+    pub(super) fn reachable(&self, reachable: bool) {
         self.machine.lock().reachable = reachable;
     }
 
     /// Simulates the exit of a container's process.
-    pub fn exit(&self, id: &ContainerId, exit: Exit) {
+    pub(super) fn exit(&self, id: &ContainerId, exit: Exit) {
         if let Some((_, ended)) = self.machine.lock().containers.get(id) {
             ended.send_replace(Some(exit));
         }
@@ -88,7 +87,7 @@ impl Fake {
 
     /// Returns the running containers.
     #[must_use]
-    pub fn running(&self) -> Vec<ContainerId> {
+    pub(super) fn running(&self) -> Vec<ContainerId> {
         let machine = self.machine.lock();
         let running = machine.containers.iter();
         let running = running.filter(|(_, (_, ended))| ended.borrow().is_none());
@@ -97,7 +96,7 @@ impl Fake {
 
     /// Returns how many processes have ever been started.
     #[must_use]
-    pub fn launches(&self) -> usize {
+    pub(super) fn launches(&self) -> usize {
         self.machine.lock().launches
     }
 
@@ -146,14 +145,14 @@ impl Runtime for Fake {
         }
     }
 
-    async fn image_volumes(&self, _image: &str) -> Result<Vec<String>, super::Cause> {
+    async fn image_volumes(&self, _image: &str) -> Result<Vec<String>, Cause> {
         Ok(Vec::new())
     }
 
     async fn resolve_tag(
         &self,
         _image: &str,
-    ) -> Result<roadstead_client::proto::stream::TagStatus, super::Cause> {
+    ) -> Result<roadstead_client::proto::stream::TagStatus, Cause> {
         Err("this runtime has no registry".into())
     }
 
