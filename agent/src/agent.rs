@@ -1,14 +1,14 @@
-//! Entry points for running and removing an agent, and for managing its images.
+//! Starts the parts of an agent and connects them.
 
 mod host_parts;
+mod images;
+mod removal;
 
-use std::path::{Path, PathBuf};
+use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fs, io};
 
-use nix::mount::{MntFlags, umount2};
-use procfs::process::Process;
 use roadstead_client::proto::agent::TaskReport;
 use roadstead_client::{Backoff, ControlPlane, with_causes};
 use tokio::sync::{mpsc, watch};
@@ -19,7 +19,7 @@ use tracing::{info, warn};
 use crate::config::{self, Config, ConfigError};
 use crate::engine::allocation::Pool;
 use crate::engine::{Engine, EngineError, disk, plan, role};
-use crate::host::identity::{Identity, IdentityError, lock};
+use crate::host::identity::{Identity, IdentityError};
 use crate::host::name::{self, NameError};
 use crate::host::shutdown::ShutdownSignals;
 use crate::host::{end_notice, machine};
@@ -29,8 +29,7 @@ use crate::records::{RecordError, Records};
 use crate::runtime::RuntimeError;
 use crate::runtime::cluster_registry::{ClusterRegistry, prefetch};
 use crate::runtime::containerd::{
-    Containerd, ContainerdError, ImageError, Images, ManagedContainerd, ManagedContainerdError,
-    StoredImage, images,
+    Containerd, ContainerdError, ImageError, ManagedContainerd, ManagedContainerdError,
 };
 use crate::runtime::image_retention::ImageRetention;
 use crate::runtime::secrets::Secrets;
@@ -38,8 +37,10 @@ use crate::session::streams::Streams;
 use crate::session::task_endpoint::{Stats, TaskEndpoint};
 use crate::session::{Session, usage};
 use crate::subnet::{SubnetTaken, settle};
-use crate::volumes::{EFS_MOUNTS, Volumes, remove_if_empty};
+use crate::volumes::Volumes;
 use host_parts::HostParts;
+pub use images::{import_image, list_images, remove_image};
+pub use removal::{kept_volumes, remove};
 
 /// Time allowed for the final report to reach the control plane.
 const FINAL_REPORT_DELAY: Duration = Duration::from_millis(500);
@@ -332,98 +333,6 @@ async fn serve(
     Ok(())
 }
 
-/// Returns the names of the persistent volumes and snapshots that removing the agent would delete.
-#[must_use]
-pub fn kept_volumes(config: &Config) -> Vec<String> {
-    let volumes = Volumes::new(config.volumes_dir());
-    let repositories = fs::read_dir(volumes.repositories())
-        .into_iter()
-        .flatten()
-        .flatten();
-    let snapshots = repositories.filter_map(|entry| {
-        Some(format!(
-            "snapshots of {}",
-            entry.file_name().to_str()?.rsplit_once('-')?.0
-        ))
-    });
-    volumes.kept().into_iter().chain(snapshots).collect()
-}
-
-/// Removes the agent's containers, images, network, managed containerd and data directory from the host. Succeeds if
-/// there is nothing to remove.
-///
-/// # Errors
-/// Fails if the agent is running or a resource cannot be removed.
-pub async fn remove(config: &Config) -> Result<(), AgentError> {
-    config.check()?;
-    name::check(config)?;
-    let network = Arc::new(Network::new(config)?);
-    if config.data_dir.exists() {
-        let _lock = lock(&config.data_dir)?;
-        let own = (config.containerd == config::Containerd::Own)
-            .then(|| ManagedContainerd::from_config(config));
-        if let Some(own) = &own {
-            // Only containerd knows which shims are still running.
-            own.ensure().await?;
-        }
-        let runtime = Containerd::connect(config, Arc::clone(&network), None).await?;
-        for task in runtime.freezer.paused_tasks() {
-            runtime.freezer.kill(&task);
-        }
-        runtime.sweep().await.map_err(AgentError::Sweep)?;
-        if let Some(own) = own {
-            own.stop().await?;
-        }
-        runtime.remove_cgroups();
-    }
-    network.remove().await?;
-    for directory in [config.run_dir(), config.data_dir.clone()] {
-        remove_directory(&directory)?;
-    }
-    remove_if_empty(Path::new(EFS_MOUNTS));
-    Ok(())
-}
-
-/// Imports the images in an OCI layout archive and returns their fully qualified names. Tasks use imported images
-/// without contacting a registry.
-///
-/// # Errors
-/// Fails if containerd is unreachable or the archive is invalid.
-pub async fn import_image(config: &Config, archive: &Path) -> Result<Vec<String>, AgentError> {
-    let images = stored_images(config).await?;
-    let imported = images.import(archive, &config.data_dir).await;
-    imported.map_err(|cause| AgentError::Import {
-        archive: archive.to_owned(),
-        cause,
-    })
-}
-
-/// Lists the images stored in the agent's containerd.
-///
-/// # Errors
-/// Fails if containerd is unreachable.
-pub async fn list_images(config: &Config) -> Result<Vec<StoredImage>, AgentError> {
-    let images = stored_images(config).await?;
-    images.list().await.map_err(AgentError::Images)
-}
-
-/// Removes an unused image.
-///
-/// # Errors
-/// Fails if the image does not exist, a container uses it, or containerd is unreachable.
-pub async fn remove_image(config: &Config, name: &str) -> Result<(), AgentError> {
-    let images = stored_images(config).await?;
-    images.remove(name).await.map_err(AgentError::Images)
-}
-
-async fn stored_images(config: &Config) -> Result<Images, AgentError> {
-    config.check()?;
-    if config.containerd == config::Containerd::Own {
-        ManagedContainerd::from_config(config).ensure().await?;
-    }
-    Ok(images(config).await?)
-}
-
 async fn connect(
     config: &Config,
     network: &Arc<Network>,
@@ -451,23 +360,5 @@ async fn start_task_network(
             }
             result => return result,
         }
-    }
-}
-
-/// Removes a directory recursively. Mounts inside it are detached first, so their contents are not deleted.
-fn remove_directory(directory: &Path) -> Result<(), AgentError> {
-    let error = |cause: io::Error| AgentError::Remove {
-        path: directory.to_owned(),
-        cause,
-    };
-    let mounts = Process::myself().and_then(|process| process.mountinfo());
-    let mounts = mounts.map_err(|cause| error(io::Error::other(cause)))?;
-    let points = mounts.0.iter().rev().map(|mount| &mount.mount_point);
-    for point in points.filter(|point| point.starts_with(directory)) {
-        umount2(point, MntFlags::MNT_DETACH).map_err(|errno| error(errno.into()))?;
-    }
-    match fs::remove_dir_all(directory) {
-        Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(error(cause)),
-        Ok(()) | Err(_) => Ok(()),
     }
 }
