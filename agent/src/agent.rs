@@ -4,7 +4,6 @@ mod host_parts;
 mod images;
 mod removal;
 
-use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,13 +18,14 @@ use tracing::{info, warn};
 use crate::config::{self, Config, ConfigError};
 use crate::engine::allocation::Pool;
 use crate::engine::{Engine, EngineError, disk, plan, role};
+use crate::file::FileError;
 use crate::host::identity::{Identity, IdentityError};
 use crate::host::name::{self, NameError};
 use crate::host::shutdown::ShutdownSignals;
 use crate::host::{end_notice, machine};
 use crate::logs::forwarding::Forwarding;
 use crate::network::{Network, NetworkError, TaskNetwork, peers};
-use crate::records::{RecordError, Records};
+use crate::records::Records;
 use crate::runtime::RuntimeError;
 use crate::runtime::cluster_registry::{ClusterRegistry, prefetch};
 use crate::runtime::containerd::{
@@ -62,7 +62,7 @@ pub enum AgentError {
     #[error(transparent)]
     Subnet(#[from] SubnetTaken),
     #[error(transparent)]
-    Records(#[from] RecordError),
+    File(#[from] FileError),
     #[error(transparent)]
     Engine(#[from] EngineError),
     #[error("cannot identify this EC2 instance; remove `ec2_metadata` if the host is not on EC2")]
@@ -83,12 +83,6 @@ pub enum AgentError {
     Images(ImageError),
     #[error("cannot remove the containers")]
     Sweep(#[source] RuntimeError),
-    #[error("cannot remove {path}")]
-    Remove {
-        path: PathBuf,
-        #[source]
-        cause: io::Error,
-    },
 }
 
 /// Runs an agent on containerd until `stop` is cancelled. Containers and the managed containerd keep running

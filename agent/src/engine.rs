@@ -35,8 +35,9 @@ use tracing::{Instrument as _, Span, info, info_span, warn};
 use self::allocation::Pool;
 use self::disk::Eviction;
 use self::plan::{Action, plan};
+use crate::file::FileError;
 use crate::host::shutdown::ShutdownSignals;
-use crate::records::{LoadedRecords, RecordError, Records, Unreadable};
+use crate::records::{LoadedRecords, Records, Unreadable};
 use crate::runtime::{Runtime, RuntimeError};
 use crate::task::{ContainerId, Desired, DesiredTaskState, Now, Task, TaskId};
 use crate::volumes::Volumes;
@@ -49,7 +50,7 @@ const MAX_PAUSE: Duration = Duration::from_secs(10);
 #[derive(Debug, thiserror::Error)]
 pub enum EngineError {
     #[error("cannot read the tasks' records")]
-    Records(#[from] RecordError),
+    Records(#[from] FileError),
     #[error("cannot find the containers of the previous agent")]
     Restore(#[source] RuntimeError),
 }

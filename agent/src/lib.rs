@@ -14,13 +14,14 @@
 //! host  records               the machine, its identity, EC2 and shutdown; the task records on disk
 //! config                      settings
 //! task  image_name  subnet    a task's state, health and transitions; other plain types
-//! route_table                 the kernel's IPv4 routes
+//! file  route_table           errors of file operations; the kernel's IPv4 routes
 //! ```
 
 mod agent;
 mod config;
 pub mod diagnostics;
 mod engine;
+mod file;
 mod host;
 mod image_name;
 mod logs;

@@ -9,7 +9,7 @@ pub(crate) mod forwarding;
 pub(crate) mod logger;
 pub(crate) mod unsent;
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read as _, Seek as _, SeekFrom, Take};
 use std::os::unix::fs::{FileExt as _, MetadataExt};
 use std::path::{Path, PathBuf};
@@ -17,6 +17,8 @@ use std::path::{Path, PathBuf};
 pub(crate) use roadstead_client::proto::container_log::{Line, Stream};
 use roadstead_logger::spool::{self, Header};
 pub(crate) use roadstead_logger::{FILE, OLD_FILE};
+
+use crate::file::if_exists;
 pub(crate) use unsent::Position;
 
 const BATCH: usize = 256;
@@ -185,15 +187,13 @@ pub(crate) async fn blocking<T: Send + 'static>(
 }
 
 fn open(path: &Path) -> io::Result<Option<File>> {
-    match fs::File::open(path) {
-        Ok(file) => Ok(Some(file)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(error),
-    }
+    if_exists(File::open(path))
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
     use std::io::Write;
 

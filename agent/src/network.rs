@@ -31,6 +31,7 @@ use roadstead_client::with_causes;
 use tracing::warn;
 
 use crate::config::Config;
+use crate::file::{FileError, failed, if_exists};
 use crate::subnet::Subnet;
 use crate::task::{Attachment, ContainerId, Protocol};
 use firewall::Firewall;
@@ -54,13 +55,8 @@ pub enum NetworkError {
     },
     #[error("cannot open a netlink socket")]
     Socket(#[source] io::Error),
-    #[error("cannot {operation} {path}")]
-    File {
-        operation: &'static str,
-        path: PathBuf,
-        #[source]
-        cause: io::Error,
-    },
+    #[error(transparent)]
+    File(#[from] FileError),
     #[error("cannot run {0}; is it installed?")]
     Run(&'static str, #[source] io::Error),
     #[error("{0} refused: {1}")]
@@ -270,25 +266,13 @@ impl Network {
     }
 
     fn namespace_names(&self) -> Result<Vec<String>, NetworkError> {
-        let error = |cause| NetworkError::File {
-            operation: "read",
-            path: self.namespaces.clone(),
-            cause,
-        };
-        let entries = match std::fs::read_dir(&self.namespaces) {
-            Ok(entries) => entries,
-            Err(cause) if cause.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-            Err(cause) => return Err(error(cause)),
-        };
-        entries
-            .map(|entry| {
-                Ok(entry
-                    .map_err(error)?
-                    .file_name()
-                    .to_string_lossy()
-                    .into_owned())
-            })
-            .collect()
+        let error = failed("read", &self.namespaces);
+        let entries = if_exists(std::fs::read_dir(&self.namespaces)).map_err(&error)?;
+        let mut names = Vec::new();
+        for entry in entries.into_iter().flatten() {
+            names.push(entry.map_err(&error)?.file_name().display().to_string());
+        }
+        Ok(names)
     }
 }
 
@@ -303,9 +287,5 @@ pub(crate) fn is_free(protocol: Protocol, port: u16) -> bool {
 }
 
 fn write(path: &str, text: &str) -> Result<(), NetworkError> {
-    std::fs::write(path, text).map_err(|cause| NetworkError::File {
-        operation: "write",
-        path: Path::new(path).to_owned(),
-        cause,
-    })
+    Ok(std::fs::write(path, text).map_err(failed("write", Path::new(path)))?)
 }

@@ -20,8 +20,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use roadstead_client::durable;
 use serde::Deserialize;
 
+use crate::file::{FileError, failed, if_exists};
 use crate::task::{Attachment, Task, TaskId};
-use record::{FormatError, Record};
+use record::Record;
 
 const RECORD: &str = "task.json";
 const LEGACY_RECORD: &str = "record.json";
@@ -31,16 +32,6 @@ const LEGACY_RECORD: &str = "record.json";
 pub(crate) struct Records {
     directory: PathBuf,
     revision: Arc<AtomicU64>,
-}
-
-/// An error reading, writing or deleting a record.
-#[derive(Debug, thiserror::Error)]
-#[error("cannot {operation} {path}")]
-pub struct RecordError {
-    operation: &'static str,
-    path: PathBuf,
-    #[source]
-    cause: io::Error,
 }
 
 /// All task records loaded from disk.
@@ -55,7 +46,7 @@ pub(crate) struct LoadedRecords {
 #[derive(Debug)]
 pub(crate) struct Unreadable {
     pub path: PathBuf,
-    pub error: RecordError,
+    pub error: FileError,
     /// The network attachments that could be recovered, by container index.
     pub places: BTreeMap<usize, Attachment>,
 }
@@ -65,12 +56,8 @@ impl Records {
     ///
     /// # Errors
     /// Fails if the directory cannot be created.
-    pub(crate) fn open(directory: PathBuf) -> Result<Self, RecordError> {
-        fs::create_dir_all(&directory).map_err(|cause| RecordError {
-            operation: "create",
-            path: directory.clone(),
-            cause,
-        })?;
+    pub(crate) fn open(directory: PathBuf) -> Result<Self, FileError> {
+        fs::create_dir_all(&directory).map_err(failed("create", &directory))?;
         Ok(Self {
             directory,
             revision: Arc::default(),
@@ -86,12 +73,8 @@ impl Records {
     ///
     /// # Errors
     /// Fails if the directory cannot be read.
-    pub(crate) fn load(&self) -> Result<LoadedRecords, RecordError> {
-        let error = |cause| RecordError {
-            operation: "read",
-            path: self.directory.clone(),
-            cause,
-        };
+    pub(crate) fn load(&self) -> Result<LoadedRecords, FileError> {
+        let error = &failed("read", &self.directory);
         let mut kept = LoadedRecords::default();
         for entry in fs::read_dir(&self.directory).map_err(error)? {
             let entry = entry.map_err(error)?;
@@ -131,7 +114,7 @@ impl Records {
     ///
     /// # Errors
     /// Fails if a file cannot be written.
-    pub(crate) fn keep(&self, task: &Task) -> Result<(), RecordError> {
+    pub(crate) fn keep(&self, task: &Task) -> Result<(), FileError> {
         self.revision.fetch_add(1, Ordering::SeqCst);
 
         let directory = self.task(&task.definition.id);
@@ -139,11 +122,7 @@ impl Records {
         serde_json::to_vec(&Record::from(task))
             .map_err(io::Error::from)
             .and_then(|bytes| durable::replace(&path, &bytes))
-            .map_err(|cause| RecordError {
-                operation: "write",
-                path,
-                cause,
-            })?;
+            .map_err(failed("write", &path))?;
 
         remove_legacy_record(&directory)
     }
@@ -152,7 +131,7 @@ impl Records {
     ///
     /// # Errors
     /// Fails if the record cannot be read.
-    pub(crate) fn find(&self, task: &TaskId) -> Result<Option<Task>, RecordError> {
+    pub(crate) fn find(&self, task: &TaskId) -> Result<Option<Task>, FileError> {
         read(&self.task(task))
     }
 
@@ -160,21 +139,17 @@ impl Records {
     ///
     /// # Errors
     /// Fails if a file cannot be removed.
-    pub(crate) fn forget(&self, task: &TaskId) -> Result<(), RecordError> {
+    pub(crate) fn forget(&self, task: &TaskId) -> Result<(), FileError> {
         let path = self.task(task);
-        remove(&path.join(RECORD))?;
+        let record = path.join(RECORD);
+        if_exists(fs::remove_file(&record)).map_err(failed("remove", &record))?;
         remove_legacy_record(&path)?;
         let removed = fs::remove_dir_all(&path);
         self.revision.fetch_add(1, Ordering::SeqCst);
 
-        match removed {
-            Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(RecordError {
-                operation: "remove",
-                path,
-                cause,
-            }),
-            Ok(()) | Err(_) => Ok(()),
-        }
+        if_exists(removed)
+            .map(drop)
+            .map_err(failed("remove", &path))
     }
 
     /// Returns the directory of a container's log and small files.
@@ -212,7 +187,7 @@ impl Records {
 }
 
 /// Reads a task's record in whichever format was written last.
-fn read(directory: &Path) -> Result<Option<Task>, RecordError> {
+fn read(directory: &Path) -> Result<Option<Task>, FileError> {
     let record = parse(&directory.join(RECORD));
     let old_shape = parse(&directory.join(LEGACY_RECORD));
     let record = match (record, old_shape) {
@@ -224,21 +199,9 @@ fn read(directory: &Path) -> Result<Option<Task>, RecordError> {
     Ok(Some(record.into()))
 }
 
-fn parse(path: &Path) -> Result<Option<Record>, RecordError> {
-    let error = |cause| RecordError {
-        operation: "read",
-        path: path.to_owned(),
-        cause,
-    };
-    match fs::read(path) {
-        Ok(bytes) => match Record::parse(&bytes) {
-            Ok(record) => Ok(Some(record)),
-            Err(cause @ FormatError::Newer(_)) => Err(error(io::Error::other(cause))),
-            Err(FormatError::Json(cause)) => Err(error(cause.into())),
-        },
-        Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(cause) => Err(error(cause)),
-    }
+fn parse(path: &Path) -> Result<Option<Record>, FileError> {
+    let record = fs::read(path).and_then(|bytes| Record::parse(&bytes));
+    if_exists(record).map_err(failed("read", path))
 }
 
 /// Recovers the network attachments from an otherwise unreadable record, so that its containers keep their addresses
@@ -264,30 +227,13 @@ fn places(directory: &Path) -> BTreeMap<usize, Attachment> {
         .collect()
 }
 
-/// Removes a file if it exists.
-fn remove(path: &Path) -> Result<(), RecordError> {
-    match fs::remove_file(path) {
-        Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(RecordError {
-            operation: "remove",
-            path: path.to_owned(),
-            cause,
-        }),
-        Ok(()) | Err(_) => Ok(()),
-    }
-}
-
 /// Deletes the unversioned record durably, because it could override later writes if it reappeared after a power failure.
-fn remove_legacy_record(directory: &Path) -> Result<(), RecordError> {
+fn remove_legacy_record(directory: &Path) -> Result<(), FileError> {
     let path = directory.join(LEGACY_RECORD);
     let removed = fs::remove_file(&path).and_then(|()| File::open(directory)?.sync_all());
-    match removed {
-        Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(RecordError {
-            operation: "remove",
-            path,
-            cause,
-        }),
-        Ok(()) | Err(_) => Ok(()),
-    }
+    if_exists(removed)
+        .map(drop)
+        .map_err(failed("remove", &path))
 }
 
 #[cfg(test)]

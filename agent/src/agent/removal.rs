@@ -9,6 +9,7 @@ use procfs::process::Process;
 
 use super::AgentError;
 use crate::config::{self, Config};
+use crate::file::{failed, if_exists};
 use crate::host::identity::lock;
 use crate::host::name;
 use crate::network::Network;
@@ -61,26 +62,19 @@ pub async fn remove(config: &Config) -> Result<(), AgentError> {
     }
     network.remove().await?;
     for directory in [config.run_dir(), config.data_dir.clone()] {
-        remove_directory(&directory)?;
+        remove_directory(&directory).map_err(failed("remove", &directory))?;
     }
     remove_if_empty(Path::new(EFS_MOUNTS));
     Ok(())
 }
 
 /// Removes a directory recursively. Mounts inside it are detached first, so their contents are not deleted.
-fn remove_directory(directory: &Path) -> Result<(), AgentError> {
-    let error = |cause: io::Error| AgentError::Remove {
-        path: directory.to_owned(),
-        cause,
-    };
+fn remove_directory(directory: &Path) -> io::Result<()> {
     let mounts = Process::myself().and_then(|process| process.mountinfo());
-    let mounts = mounts.map_err(|cause| error(io::Error::other(cause)))?;
+    let mounts = mounts.map_err(io::Error::other)?;
     let points = mounts.0.iter().rev().map(|mount| &mount.mount_point);
     for point in points.filter(|point| point.starts_with(directory)) {
-        umount2(point, MntFlags::MNT_DETACH).map_err(|errno| error(errno.into()))?;
+        umount2(point, MntFlags::MNT_DETACH)?;
     }
-    match fs::remove_dir_all(directory) {
-        Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(error(cause)),
-        Ok(()) | Err(_) => Ok(()),
-    }
+    if_exists(fs::remove_dir_all(directory)).map(drop)
 }

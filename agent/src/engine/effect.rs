@@ -18,11 +18,11 @@ use super::{Engine, now, serving, waits};
 use crate::engine::allocation::{AllocationError, Allocations};
 use crate::engine::plan::Action;
 use crate::engine::role::RolePrefetch;
+use crate::file::FileError;
 use crate::logs::firelens;
 use crate::network::is_free;
 use crate::network::names::{self, Names};
 use crate::network::sockets::Sockets;
-use crate::records::RecordError;
 use crate::runtime::{Launch, Runtime, RuntimeError};
 use crate::task::health::{ProbeResult, ports, status};
 use crate::task::readiness::Ports;
@@ -45,7 +45,7 @@ pub(super) enum Outcome {
     ListedPorts(Result<Ports, RuntimeError>),
     Released(Result<(), RuntimeError>),
     Removed(Result<(), RuntimeError>),
-    Forgotten(Result<(), RecordError>),
+    Forgotten(Result<(), FileError>),
 }
 
 pub(super) type Effect = Pin<Box<dyn Future<Output = Outcome> + Send>>;

@@ -8,7 +8,7 @@ use super::effect::Outcome;
 use super::{Engine, FIRST_PAUSE, MAX_PAUSE, now};
 use crate::engine::plan::Action;
 use crate::engine::reason;
-use crate::records::RecordError;
+use crate::file::FileError;
 use crate::runtime::{Runtime, RuntimeError};
 use crate::task::health::ProbeResult;
 use crate::task::{Exit, Image, Phase, TaskId};
@@ -222,7 +222,7 @@ impl<R: Runtime> Engine<R> {
         }))
     }
 
-    fn forgotten(&mut self, id: &TaskId, result: Result<(), RecordError>) {
+    fn forgotten(&mut self, id: &TaskId, result: Result<(), FileError>) {
         if let Err(error) = result {
             // The next agent process retries the removal.
             warn!(task = %id, error = with_causes(&error), "task cleanup is incomplete");

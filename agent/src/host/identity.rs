@@ -2,12 +2,13 @@
 //! first contact.
 
 use std::fs::{self, File};
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use nix::fcntl::{Flock, FlockArg};
 use roadstead_client::durable;
+
+use crate::file::{FileError, failed, if_exists};
 
 const INSTANCE: &str = "container-instance-id";
 const CONTROL_PLANE: &str = "control-plane-id";
@@ -19,13 +20,8 @@ const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(10);
 /// An error loading or storing the agent's identity.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
-    #[error("cannot {operation} {path}")]
-    File {
-        operation: &'static str,
-        path: PathBuf,
-        #[source]
-        cause: io::Error,
-    },
+    #[error(transparent)]
+    File(#[from] FileError),
     #[error("{path} does not hold 32 hex digits")]
     Damaged { path: PathBuf },
     #[error("another agent is using {directory}")]
@@ -84,9 +80,9 @@ pub fn container_instance_id(directory: &Path) -> Result<String, IdentityError> 
 
 /// Locks a data directory exclusively, creating it if necessary.
 pub(crate) fn lock(directory: &Path) -> Result<Flock<File>, IdentityError> {
-    fs::create_dir_all(directory).map_err(|cause| file("create", directory, cause))?;
+    fs::create_dir_all(directory).map_err(failed("create", directory))?;
     let path = directory.join(LOCK);
-    let mut opened = File::create(&path).map_err(|cause| file("create", &path, cause))?;
+    let mut opened = File::create(&path).map_err(failed("create", &path))?;
     let began = Instant::now();
     loop {
         match Flock::lock(opened, FlockArg::LockExclusiveNonblock) {
@@ -102,25 +98,13 @@ pub(crate) fn lock(directory: &Path) -> Result<Flock<File>, IdentityError> {
     }
 }
 
-fn read(path: &Path) -> Result<Option<String>, IdentityError> {
-    match fs::read_to_string(path) {
-        Ok(text) => Ok(Some(text.trim().to_owned())),
-        Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(cause) => Err(file("read", path, cause)),
-    }
+fn read(path: &Path) -> Result<Option<String>, FileError> {
+    let text = if_exists(fs::read_to_string(path)).map_err(failed("read", path))?;
+    Ok(text.map(|text| text.trim().to_owned()))
 }
 
-fn write(path: &Path, text: &str) -> Result<(), IdentityError> {
-    let written = durable::replace(path, format!("{text}\n").as_bytes());
-    written.map_err(|cause| file("write", path, cause))
-}
-
-fn file(operation: &'static str, path: &Path, cause: io::Error) -> IdentityError {
-    IdentityError::File {
-        operation,
-        path: path.to_owned(),
-        cause,
-    }
+fn write(path: &Path, text: &str) -> Result<(), FileError> {
+    durable::replace(path, format!("{text}\n").as_bytes()).map_err(failed("write", path))
 }
 
 #[cfg(test)]

@@ -3,10 +3,11 @@
 //! The name identifies the bridge, firewall table, cgroups and containerd namespace. A second agent with the same name
 //! would treat the first agent's containers as orphans, and removing it would delete them all.
 
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use crate::config::Config;
+use crate::file::{FileError, failed, if_exists};
 
 /// Stored in the run directory, so a reboot clears it along with the named resources.
 const OWNER: &str = "owner";
@@ -18,13 +19,8 @@ pub enum NameError {
         "name `{name}` belongs to the agent in {owner} on this machine; choose another by --name, or remove that agent first"
     )]
     Taken { name: String, owner: PathBuf },
-    #[error("cannot {operation} {path}")]
-    File {
-        operation: &'static str,
-        path: PathBuf,
-        #[source]
-        cause: io::Error,
-    },
+    #[error(transparent)]
+    File(#[from] FileError),
 }
 
 /// Claims the name for the configured data directory.
@@ -54,26 +50,15 @@ pub(crate) fn check(config: &Config) -> Result<(), NameError> {
 
 fn owner(directory: &Path) -> Result<Option<PathBuf>, NameError> {
     let path = directory.join(OWNER);
-    match fs::read_to_string(&path) {
-        Ok(owner) => Ok(Some(owner.into())),
-        Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(cause) => Err(NameError::File {
-            operation: "read",
-            path,
-            cause,
-        }),
-    }
+    let owner = if_exists(fs::read_to_string(&path)).map_err(failed("read", &path))?;
+    Ok(owner.map(PathBuf::from))
 }
 
 fn write(directory: &Path, owner: &Path) -> Result<(), NameError> {
     let path = directory.join(OWNER);
     let written = fs::create_dir_all(directory)
         .and_then(|()| fs::write(&path, owner.as_os_str().as_encoded_bytes()));
-    written.map_err(|cause| NameError::File {
-        operation: "write",
-        path,
-        cause,
-    })
+    Ok(written.map_err(failed("write", &path))?)
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use std::io::{self, Write};
 use std::net::Ipv4Addr;
 use std::path::Path;
 
+use crate::file::if_exists;
 use crate::task::health::Status;
 use crate::task::{Container, Phase, Task, TaskId};
 
@@ -141,10 +142,8 @@ pub(crate) fn section(lines: &str) -> String {
 /// # Errors
 /// Fails if the file cannot be written. A missing file is not an error.
 pub(crate) fn write(hosts: &Path, lines: &str) -> io::Result<()> {
-    let before = match fs::read_to_string(hosts) {
-        Ok(before) => before,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        Err(error) => return Err(error),
+    let Some(before) = if_exists(fs::read_to_string(hosts))? else {
+        return Ok(());
     };
     let (above, rest) = before.split_once(MARK).unwrap_or((&before, ""));
     let below = rest.split_once(END).map_or("", |(_, below)| below);

@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 
 use super::NetworkError;
+use crate::file::{failed, if_exists};
 
 /// Handles for configuring a new namespace.
 #[derive(Debug)]
@@ -49,13 +50,7 @@ pub(super) async fn create(path: &Path) -> Result<Namespace, NetworkError> {
 }
 
 fn create_here(path: &Path, runtime: &tokio::runtime::Handle) -> Result<Namespace, NetworkError> {
-    let error = |operation| {
-        move |cause: io::Error| NetworkError::File {
-            operation,
-            path: path.to_owned(),
-            cause,
-        }
-    };
+    let error = |operation| failed(operation, path);
     if let Some(directory) = path.parent() {
         fs::create_dir_all(directory).map_err(error("create a directory for"))?;
     }
@@ -107,30 +102,19 @@ pub(super) fn disable_ipv6(interface: &str) -> Result<(), NetworkError> {
 }
 
 fn set_ipv6(interface: &str, setting: &str, value: &str) -> Result<(), NetworkError> {
-    match super::write(
-        &format!("/proc/sys/net/ipv6/conf/{interface}/{setting}"),
-        value,
-    ) {
-        // The kernel has no IPv6.
-        Err(NetworkError::File { cause, .. }) if cause.kind() == io::ErrorKind::NotFound => Ok(()),
-        other => other,
-    }
+    let path = PathBuf::from(format!("/proc/sys/net/ipv6/conf/{interface}/{setting}"));
+    // The file is missing if the kernel has no IPv6.
+    if_exists(fs::write(&path, value)).map_err(failed("write", &path))?;
+    Ok(())
 }
 
 /// Removes a namespace if it exists.
 pub(super) fn remove(path: &Path) -> Result<(), NetworkError> {
-    let error = |operation, cause| NetworkError::File {
-        operation,
-        path: path.to_owned(),
-        cause,
-    };
     match umount2(path, MntFlags::MNT_DETACH) {
         // Not a mount point if the launch was interrupted before the mount.
         Ok(()) | Err(Errno::ENOENT | Errno::EINVAL) => {}
-        Err(errno) => return Err(error("unmount", errno.into())),
+        Err(errno) => return Err(failed("unmount", path)(errno.into()).into()),
     }
-    match fs::remove_file(path) {
-        Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(error("remove", cause)),
-        Ok(()) | Err(_) => Ok(()),
-    }
+    if_exists(fs::remove_file(path)).map_err(failed("remove", path))?;
+    Ok(())
 }

@@ -5,6 +5,7 @@
 //! agent would misinterpret the record.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::net::Ipv4Addr;
 
 use serde::{Deserialize, Serialize};
@@ -21,15 +22,6 @@ use crate::task::{
 
 /// The format version that this agent writes. Legacy records have no version.
 const VERSION: u32 = 2;
-
-/// An error parsing a record.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum FormatError {
-    #[error("it has version {0}, and this agent supports versions up to {VERSION}")]
-    Newer(u32),
-    #[error(transparent)]
-    Json(#[from] serde_json::Error),
-}
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Record {
@@ -104,7 +96,7 @@ struct Container {
 
 impl Record {
     /// Reads a record of this version or of an older one.
-    pub(super) fn parse(bytes: &[u8]) -> Result<Self, FormatError> {
+    pub(super) fn parse(bytes: &[u8]) -> io::Result<Self> {
         #[derive(Deserialize)]
         struct Versioned {
             version: Option<u32>,
@@ -112,7 +104,9 @@ impl Record {
         // Parse the version first, because the rest of a newer record may be unparseable.
         let versioned: Versioned = serde_json::from_slice(bytes)?;
         match versioned.version {
-            Some(version) if version > VERSION => Err(FormatError::Newer(version)),
+            Some(version) if version > VERSION => Err(io::Error::other(format!(
+                "it has version {version}, and this agent supports versions up to {VERSION}"
+            ))),
             Some(_) | None => Ok(serde_json::from_slice(bytes)?),
         }
     }

@@ -19,6 +19,7 @@ use sha2::{Digest as _, Sha256};
 use tracing::warn;
 
 use crate::config::Config;
+use crate::file::if_exists;
 use crate::task::{ContainerId, TaskId};
 
 /// When invoked under this name, the agent's binary acts as the OCI runtime wrapper.
@@ -252,11 +253,8 @@ pub(crate) fn lead(link: &Path, target: &Path) -> io::Result<()> {
 }
 
 fn remove(directory: &Path) {
-    match fs::remove_dir_all(directory) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            let error = &error as &dyn std::error::Error;
-            warn!(directory = %directory.display(), error, "cannot remove secrets from memory");
-        }
-        Ok(()) | Err(_) => {}
+    if let Err(error) = if_exists(fs::remove_dir_all(directory)) {
+        let error = &error as &dyn std::error::Error;
+        warn!(directory = %directory.display(), error, "cannot remove secrets from memory");
     }
 }

@@ -12,8 +12,9 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 use tracing::debug;
 
+use crate::file::FileError;
 use crate::logs::{Line, Reader, blocking};
-use crate::records::{RecordError, Records};
+use crate::records::Records;
 use crate::session::window::Window;
 use crate::task::{Task, TaskId};
 
@@ -204,7 +205,7 @@ fn chunk(line: Line) -> LogPush {
 }
 
 /// Returns the directory of the requested log.
-fn find(records: &Records, request: &OpenLogs) -> Result<Option<PathBuf>, RecordError> {
+fn find(records: &Records, request: &OpenLogs) -> Result<Option<PathBuf>, FileError> {
     let Some(id) = TaskId::parse(&request.task_id) else {
         return Ok(None);
     };

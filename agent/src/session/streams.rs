@@ -24,7 +24,8 @@ use tokio_util::task::TaskTracker;
 use tonic::Streaming;
 use tracing::{debug, info, warn};
 
-use crate::records::{RecordError, Records};
+use crate::file::FileError;
+use crate::records::Records;
 use crate::runtime::Runtime;
 use crate::runtime::stream::{Incoming, Outgoing, failed};
 use crate::task::{ContainerId, TaskId};
@@ -241,7 +242,7 @@ impl<R: Runtime> Streams<R> {
             let found = records.find(&task)?;
             let mut containers = found.iter().flat_map(|task| &task.containers);
             let index = containers.position(|container| container.name() == name);
-            Ok::<_, RecordError>(index.map(|index| ContainerId::new(&task, index)))
+            Ok::<_, FileError>(index.map(|index| ContainerId::new(&task, index)))
         });
         let found = found.await.map_err(|error| failed(with_causes(&error)))?;
         let found = found.map_err(|error| failed(with_causes(&error)))?;

@@ -5,15 +5,15 @@
 //! identity, so running containers keep their addresses across restarts.
 
 use std::fs;
-use std::io;
 use std::net::Ipv4Addr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use ipnet::Ipv4Net;
 use roadstead_client::durable;
 use tracing::{info, warn};
 
 use super::Subnet;
+use crate::file::{FileError, failed, if_exists};
 use crate::route_table::{self, Route};
 
 const SUBNET_FILE: &str = "subnet";
@@ -40,13 +40,8 @@ pub enum SubnetTaken {
         "this host has a route to every subnet that the agent would choose; specify one with --subnet"
     )]
     All,
-    #[error("cannot {operation} {path}")]
-    File {
-        operation: &'static str,
-        path: PathBuf,
-        #[source]
-        cause: io::Error,
-    },
+    #[error(transparent)]
+    File(#[from] FileError),
 }
 
 /// Chooses and stores the bridge's subnet: the configured one, else the previous one, else a free one.
@@ -58,27 +53,16 @@ pub(crate) fn settle(
     bridge: &str,
     data_dir: &Path,
 ) -> Result<Subnet, SubnetTaken> {
-    let file = |operation, path: &Path| {
-        let path = path.to_owned();
-        move |cause| SubnetTaken::File {
-            operation,
-            path,
-            cause,
-        }
-    };
-    let mut routes = route_table::read().map_err(file("read", Path::new(route_table::PATH)))?;
+    let mut routes = route_table::read().map_err(failed("read", Path::new(route_table::PATH)))?;
     // A route broader than /8 acts as a default route, and may overlap any subnet.
     routes.retain(|route| route.destination.prefix_len() >= 8);
 
     let path = data_dir.join(SUBNET_FILE);
-    let kept = match fs::read_to_string(&path) {
-        Ok(text) => text.trim().parse().ok(),
-        Err(cause) if cause.kind() == io::ErrorKind::NotFound => None,
-        Err(cause) => return Err(file("read", &path)(cause)),
-    };
+    let stored = if_exists(fs::read_to_string(&path)).map_err(failed("read", &path))?;
+    let kept = stored.and_then(|text| text.trim().parse().ok());
     let subnet = choose(given, kept, bridge, &routes)?;
     if kept != Some(subnet) {
-        durable::replace(&path, subnet.to_string().as_bytes()).map_err(file("write", &path))?;
+        durable::replace(&path, subnet.to_string().as_bytes()).map_err(failed("write", &path))?;
         info!(%subnet, "containers get addresses of this subnet");
     }
     Ok(subnet)

@@ -12,6 +12,7 @@ use ipnet::Ipv4Net;
 use roadstead_client::durable;
 use tracing::info;
 
+use crate::file::failed;
 use crate::network::{NetworkError, program};
 use crate::subnet::Subnet;
 
@@ -73,11 +74,10 @@ pub(super) async fn admit(policy: &str, subnets: &Subnets) -> Result<(), PolicyE
     let desired = desired_rules(subnets, active.as_ref());
     let (path, xml) = (path(policy), policy_xml(&desired));
     if !fs::read_to_string(&path).is_ok_and(|stored| stored == xml) {
-        durable::replace(&path, xml.as_bytes()).map_err(|cause| NetworkError::File {
-            operation: "write",
-            path,
-            cause,
-        })?;
+        let written = durable::replace(&path, xml.as_bytes());
+        written
+            .map_err(failed("write", &path))
+            .map_err(NetworkError::File)?;
     }
     let Some(active) = active else {
         // Only a reload can add a policy.
@@ -128,11 +128,7 @@ pub(super) async fn remove(policy: &str, interfaces: [&str; 2]) -> Result<(), Ne
     if !path.exists() {
         return Ok(());
     }
-    fs::remove_file(&path).map_err(|cause| NetworkError::File {
-        operation: "remove",
-        path,
-        cause,
-    })?;
+    fs::remove_file(&path).map_err(failed("remove", &path))?;
     for rule in active_rules(policy).await?.unwrap_or_default() {
         remove_rule(policy, &rule).await?;
     }

@@ -4,9 +4,10 @@
 mod totals;
 mod usage;
 
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
+use crate::file::{FileError, failed};
 use crate::task::{ContainerId, Definition, TaskId};
 pub(crate) use totals::Totals;
 
@@ -15,15 +16,6 @@ const ROOT: &str = "/sys/fs/cgroup";
 const PERIOD: u64 = 100_000;
 /// The minimum quota that the kernel accepts.
 const MIN_QUOTA: u64 = 1_000;
-
-/// An error setting a cgroup limit.
-#[derive(Debug, thiserror::Error)]
-#[error("cannot write {path}")]
-pub(crate) struct CgroupError {
-    path: PathBuf,
-    #[source]
-    cause: io::Error,
-}
 
 /// The control groups of one agent.
 #[derive(Debug, Clone)]
@@ -68,7 +60,7 @@ impl Cgroups {
     ///
     /// # Errors
     /// Fails if the kernel rejects a limit.
-    pub(super) fn limit(&self, task: &Definition, cpu_shares: u64) -> Result<(), CgroupError> {
+    pub(super) fn limit(&self, task: &Definition, cpu_shares: u64) -> Result<(), FileError> {
         let group = format!("{}/{}", self.parent, task.id);
         if self.unified {
             self.limit_unified(task, cpu_shares, &group)
@@ -146,7 +138,7 @@ impl Cgroups {
         task: &Definition,
         cpu_shares: u64,
         group: &str,
-    ) -> Result<(), CgroupError> {
+    ) -> Result<(), FileError> {
         make(&self.root.join(group))?;
         for level in [self.root.clone(), self.root.join(&self.parent)] {
             write(&level.join("cgroup.subtree_control"), "+cpu +memory")?;
@@ -173,7 +165,7 @@ impl Cgroups {
         task: &Definition,
         cpu_shares: u64,
         group: &str,
-    ) -> Result<(), CgroupError> {
+    ) -> Result<(), FileError> {
         let cpu = self.root.join("cpu").join(group);
         make(&cpu)?;
         write(&cpu.join("cpu.shares"), &cpu_shares.to_string())?;
@@ -233,18 +225,12 @@ fn counter(text: &str, name: &str) -> Option<u64> {
     value?.trim().parse().ok()
 }
 
-fn make(path: &Path) -> Result<(), CgroupError> {
-    fs::create_dir_all(path).map_err(|cause| CgroupError {
-        path: path.to_owned(),
-        cause,
-    })
+fn make(path: &Path) -> Result<(), FileError> {
+    fs::create_dir_all(path).map_err(failed("write", path))
 }
 
-fn write(path: &Path, text: &str) -> Result<(), CgroupError> {
-    fs::write(path, text).map_err(|cause| CgroupError {
-        path: path.to_owned(),
-        cause,
-    })
+fn write(path: &Path, text: &str) -> Result<(), FileError> {
+    fs::write(path, text).map_err(failed("write", path))
 }
 
 #[cfg(test)]

@@ -20,7 +20,8 @@ use tokio::time::timeout;
 use tracing::warn;
 
 use super::user::User;
-use super::volume::{apart, failed};
+use super::volume::apart;
+use crate::file::failed;
 use crate::runtime::{Cause, Launch, RuntimeError};
 use crate::task::ContainerId;
 use crate::volumes::{Source, mount_points};

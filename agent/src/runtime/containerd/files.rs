@@ -1,24 +1,16 @@
 //! Generates a container's `hostname`, `hosts` and `resolv.conf` files.
 
+use std::fs;
 use std::net::Ipv4Addr;
-use std::path::{Path, PathBuf};
-use std::{fs, io};
+use std::path::Path;
 
 use nix::errno::Errno;
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 use roadstead_client::proto::ecs::HostEntry;
 
+use crate::file::{FileError, failed};
 use crate::network::name_servers::{self, Resolver};
-
-/// An error writing a generated file.
-#[derive(Debug, thiserror::Error)]
-#[error("cannot write {path}")]
-pub(super) struct FileError {
-    path: PathBuf,
-    #[source]
-    cause: io::Error,
-}
 
 /// The inputs for a container's generated files.
 #[derive(Debug)]
@@ -72,11 +64,8 @@ pub(super) fn write(directory: &Path, names: &Names) -> Result<(), FileError> {
         }
         None => resolv_conf,
     };
-    let create = |path: &Path, cause| FileError {
-        path: path.to_owned(),
-        cause,
-    };
-    fs::create_dir_all(directory).map_err(|cause| create(directory, cause))?;
+
+    fs::create_dir_all(directory).map_err(failed("write", directory))?;
     let files = [
         ("hosts", hosts),
         ("hostname", format!("{hostname}\n")),
@@ -84,7 +73,7 @@ pub(super) fn write(directory: &Path, names: &Names) -> Result<(), FileError> {
     ];
     for (name, text) in files {
         let path = directory.join(name);
-        fs::write(&path, text).map_err(|cause| create(&path, cause))?;
+        fs::write(&path, text).map_err(failed("write", &path))?;
     }
     Ok(())
 }
@@ -94,10 +83,7 @@ pub(super) fn standard_input(directory: &Path) -> Result<String, FileError> {
     let path = directory.join("stdin");
     match mkfifo(&path, Mode::S_IRUSR | Mode::S_IWUSR) {
         Ok(()) | Err(Errno::EEXIST) => Ok(path.display().to_string()),
-        Err(errno) => Err(FileError {
-            path,
-            cause: errno.into(),
-        }),
+        Err(errno) => Err(failed("write", &path)(errno.into())),
     }
 }
 

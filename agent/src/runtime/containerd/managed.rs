@@ -32,6 +32,7 @@ use tracing::{info, warn};
 use super::capability;
 use super::client::{Client, ContainerdError};
 use crate::config::Config;
+use crate::file::{FileError, failed};
 
 /// An overloaded host that has just booted can need minutes, and a restart would begin again.
 const START_DEADLINE: Duration = Duration::from_mins(5);
@@ -43,13 +44,8 @@ const UPGRADE_POLL: Duration = Duration::from_secs(5);
 /// An error starting or stopping the managed containerd.
 #[derive(Debug, thiserror::Error)]
 pub enum ManagedContainerdError {
-    #[error("cannot {operation} {path}")]
-    File {
-        operation: &'static str,
-        path: PathBuf,
-        #[source]
-        cause: io::Error,
-    },
+    #[error(transparent)]
+    File(#[from] FileError),
     #[error("cannot start containerd; is it installed?")]
     Spawn(#[source] io::Error),
     #[error("containerd exited during startup; see {0}")]
@@ -139,7 +135,7 @@ impl ManagedContainerd {
         }
     }
 
-    async fn lock(&self) -> Result<Flock<fs::File>, ManagedContainerdError> {
+    async fn lock(&self) -> Result<Flock<fs::File>, FileError> {
         for directory in [&self.directory, &self.run_dir] {
             fs::create_dir_all(directory).map_err(failed("create", directory))?;
         }
@@ -196,10 +192,7 @@ impl ManagedContainerd {
                 sleep(backoff.pause()).await;
             }
         };
-        tokio::select! {
-            () = keep => {}
-            () = stop.cancelled() => {}
-        }
+        stop.run_until_cancelled(Box::pin(keep)).await;
     }
 
     /// Stops containerd if it is running.
@@ -370,16 +363,4 @@ fn command_line(pid: Pid) -> String {
 
 fn selinux_is_enforcing() -> bool {
     fs::read_to_string("/sys/fs/selinux/enforce").is_ok_and(|mode| mode.trim() == "1")
-}
-
-fn failed(
-    operation: &'static str,
-    path: &Path,
-) -> impl FnOnce(io::Error) -> ManagedContainerdError + use<> {
-    let path = path.to_owned();
-    move |cause| ManagedContainerdError::File {
-        operation,
-        path,
-        cause,
-    }
 }

@@ -17,7 +17,8 @@ use tracing::warn;
 
 use super::Containerd;
 use super::image::{ImageError, Ready, wrong_platform};
-use super::volume::{apart, failed, mount_root};
+use super::volume::{apart, mount_root};
+use crate::file::failed;
 
 const NATIVE: [u16; 2] = if cfg!(target_arch = "aarch64") {
     [EM_AARCH64, EM_ARM]

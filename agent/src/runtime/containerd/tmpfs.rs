@@ -12,7 +12,8 @@ use std::path::{Path, PathBuf};
 use containerd_client::types::Mount;
 use roadstead_client::proto::ecs::Tmpfs;
 
-use super::volume::{self, VolumeError, failed};
+use super::volume;
+use crate::file::{FileError, failed};
 
 /// The kernel's default.
 const DEFAULT_MODE: u32 = 0o1777;
@@ -30,7 +31,7 @@ pub(super) async fn underlays(
     mounts: &[Tmpfs],
     directory: &Path,
     restarted: Option<&[Mount]>,
-) -> Result<Vec<Underlay>, VolumeError> {
+) -> Result<Vec<Underlay>, FileError> {
     let directory = directory.join("tmpfs");
     // Private, because an underlay can be writable by everyone.
     create(&directory, 0o700)?;
@@ -64,7 +65,7 @@ fn requested_mode(tmpfs: &Tmpfs) -> Option<u32> {
     u32::from_str_radix(mode, 8).ok()
 }
 
-fn create(directory: &Path, mode: u32) -> Result<(), VolumeError> {
+fn create(directory: &Path, mode: u32) -> Result<(), FileError> {
     fs::create_dir_all(directory).map_err(failed("create", directory))?;
     fs::set_permissions(directory, fs::Permissions::from_mode(mode))
         .map_err(failed("set the mode of", directory))

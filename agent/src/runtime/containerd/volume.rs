@@ -20,6 +20,7 @@ use tokio::time::timeout;
 
 use super::snapshot::lower_directories;
 use super::user::User;
+use crate::file::{FileError, failed};
 use crate::runtime::Launch;
 use crate::volumes::Source;
 
@@ -28,28 +29,6 @@ const HOST_PATH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The mode of a volume at a path that the image does not have.
 const DEFAULT_MODE: u32 = 0o755;
-
-/// An error preparing a volume.
-#[derive(Debug, thiserror::Error)]
-#[error("cannot {operation} {path}")]
-pub(super) struct VolumeError {
-    operation: &'static str,
-    path: PathBuf,
-    #[source]
-    cause: io::Error,
-}
-
-pub(super) fn failed(
-    operation: &'static str,
-    path: &Path,
-) -> impl FnOnce(io::Error) -> VolumeError + use<> {
-    let path = path.to_owned();
-    move |cause| VolumeError {
-        operation,
-        path,
-        cause,
-    }
-}
 
 /// Returns the paths of an image's `VOLUME` instructions: absolute, normalised and sorted, without `/`.
 pub(super) fn of_image(image: &oci_spec::image::ImageConfiguration) -> Vec<String> {
@@ -81,7 +60,7 @@ fn declared(paths: &[String]) -> Vec<String> {
 
 /// Creates the volumes of a container that do not exist yet, and fills the empty ones. `rootfs` is how the container's
 /// root is mounted.
-pub(super) async fn prepare(launch: &Launch, rootfs: &[Mount]) -> Result<(), VolumeError> {
+pub(super) async fn prepare(launch: &Launch, rootfs: &[Mount]) -> Result<(), FileError> {
     for volume in &launch.volumes {
         // Docker fills a volume when it creates the container, and never through `volumesFrom`.
         let fills = !launch.container.restarts && !volume.inherited;
@@ -111,7 +90,7 @@ pub(super) async fn prepare(launch: &Launch, rootfs: &[Mount]) -> Result<(), Vol
 }
 
 /// Lets a non-root user write to the container's EBS volume, as ECS does: the volume's group gets write access, and the user joins it.
-pub(super) fn admit(launch: &Launch, mut user: User) -> Result<User, VolumeError> {
+pub(super) fn admit(launch: &Launch, mut user: User) -> Result<User, FileError> {
     for volume in launch
         .volumes
         .iter()
@@ -139,7 +118,7 @@ pub(super) async fn is_in_image(
     path: &str,
     scratch: &Path,
     rootfs: &[Mount],
-) -> Result<bool, VolumeError> {
+) -> Result<bool, FileError> {
     let point = scratch.join(format!("{:08x}.root", rand::random::<u32>()));
     let (path, rootfs) = (path.to_owned(), rootfs.to_vec());
     apart(scratch, move || {
@@ -156,7 +135,7 @@ pub(super) async fn is_in_image(
 
 /// Creates a volume by copying from the image. The image is mounted in a thread-private mount namespace, so the mount
 /// cannot leak.
-async fn make(path: PathBuf, inside: String, rootfs: Vec<Mount>) -> Result<(), VolumeError> {
+async fn make(path: PathBuf, inside: String, rootfs: Vec<Mount>) -> Result<(), FileError> {
     let target = path.clone();
     apart(&path, move || copy(&target, &inside, &rootfs)).await
 }
@@ -164,8 +143,8 @@ async fn make(path: PathBuf, inside: String, rootfs: Vec<Mount>) -> Result<(), V
 /// Runs `work` on a dedicated thread, because I/O on an unreachable network file system may block forever.
 pub(super) async fn apart<T: Send + 'static>(
     path: &Path,
-    work: impl FnOnce() -> Result<T, VolumeError> + Send + 'static,
-) -> Result<T, VolumeError> {
+    work: impl FnOnce() -> Result<T, FileError> + Send + 'static,
+) -> Result<T, FileError> {
     let (send, receive) = oneshot::channel();
     std::thread::Builder::new()
         .name("volume".to_owned())
@@ -178,7 +157,7 @@ pub(super) async fn apart<T: Send + 'static>(
     ended.unwrap_or_else(|_| Err(failed("make", path)(io::Error::other("the thread died"))))
 }
 
-fn copy(path: &Path, inside: &str, rootfs: &[Mount]) -> Result<(), VolumeError> {
+fn copy(path: &Path, inside: &str, rootfs: &[Mount]) -> Result<(), FileError> {
     // Copy under a temporary name and then rename, so that a new volume is never incomplete.
     let draft = path.with_extension(format!("{:08x}.new", rand::random::<u32>()));
     if let Some(parent) = path.parent() {

@@ -3,7 +3,8 @@
 use std::fs;
 use std::path::PathBuf;
 
-use super::{CgroupError, Cgroups, counter, weight, write};
+use super::{Cgroups, counter, weight, write};
+use crate::file::FileError;
 use crate::task::{ContainerId, OutOfMemory, TaskId};
 
 /// The use of one task or of all tasks. A missing limit is `u64::MAX`, or nearly.
@@ -36,21 +37,21 @@ impl Cgroups {
         })
     }
 
-    pub(crate) fn limit_total_memory(&self, bytes: u64) -> Result<(), CgroupError> {
+    pub(crate) fn limit_total_memory(&self, bytes: u64) -> Result<(), FileError> {
         write(
             &self.file("memory", &self.parent, self.memory_limit_file()),
             &bytes.to_string(),
         )
     }
 
-    pub(crate) fn limit_total_threads(&self, count: u64) -> Result<(), CgroupError> {
+    pub(crate) fn limit_total_threads(&self, count: u64) -> Result<(), FileError> {
         write(
             &self.file("pids", &self.parent, "pids.max"),
             &count.to_string(),
         )
     }
 
-    pub(crate) fn set_cpu_shares(&self, task: &TaskId, shares: u64) -> Result<(), CgroupError> {
+    pub(crate) fn set_cpu_shares(&self, task: &TaskId, shares: u64) -> Result<(), FileError> {
         let (file, value) = if self.unified {
             ("cpu.weight", weight(shares))
         } else {

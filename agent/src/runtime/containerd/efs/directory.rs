@@ -13,7 +13,7 @@ use nix::sys::stat::{Mode, mkdirat};
 use nix::unistd::{UnlinkatFlags, unlinkat};
 use roadstead_client::proto::ecs::FileSystemMount;
 
-use crate::runtime::containerd::volume::{VolumeError, failed};
+use crate::file::{FileError, failed};
 
 /// The mode of a new file system's root, as in EFS.
 const ROOT_MODE: u32 = 0o755;
@@ -27,7 +27,7 @@ pub(super) fn create_local(path: &Path) -> io::Result<()> {
 }
 
 /// Blocks for as long as an NFS server is down.
-pub(super) fn open(storage: &Path, mount: &FileSystemMount) -> Result<File, VolumeError> {
+pub(super) fn open(storage: &Path, mount: &FileSystemMount) -> Result<File, FileError> {
     let mut directory = File::open(storage).map_err(failed("open", storage))?;
     if let Some(name) = &mount.subdirectory {
         let path = Path::new(name);

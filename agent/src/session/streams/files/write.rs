@@ -12,6 +12,7 @@ use tar::{Entry, EntryType};
 
 use super::Archive;
 use super::root::{self, Root};
+use crate::file::if_exists;
 use crate::runtime::stream::Outgoing;
 
 pub(super) fn run(
@@ -124,10 +125,7 @@ fn add(root: &Root, entry: &mut Entry<'_, impl Read>, path: &Path) -> io::Result
         EntryType::Symlink => {
             let target = entry.link_name()?.unwrap_or_default().into_owned();
             in_parent(root, path, |path| {
-                match fs::remove_file(path) {
-                    Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                    Ok(()) | Err(_) => {}
-                }
+                if_exists(fs::remove_file(path))?;
                 symlink(&target, path)?;
                 set_mtime(path, mtime)
             })?;
