@@ -14,7 +14,7 @@
 //! host  records               the machine, its identity, EC2 and shutdown; the task records on disk
 //! config                      settings
 //! task  image_name  subnet    a task's state, health and transitions; other plain types
-//! file  route_table           errors of file operations; the kernel's IPv4 routes
+//! file  route_table  thread   errors of file operations; the kernel's IPv4 routes; dedicated threads
 //! ```
 
 mod agent;
@@ -32,6 +32,7 @@ pub mod runtime;
 mod session;
 mod subnet;
 mod task;
+mod thread;
 mod volume_jobs;
 mod volumes;
 

@@ -8,11 +8,11 @@ use nix::errno::Errno;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, setns, unshare};
 use rtnetlink::Handle;
-use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 
 use super::NetworkError;
 use crate::file::{failed, if_exists};
+use crate::thread;
 
 /// Handles for configuring a new namespace.
 #[derive(Debug)]
@@ -33,20 +33,11 @@ impl Drop for Namespace {
 
 /// Creates a namespace, held by a mount at `path`.
 pub(super) async fn create(path: &Path) -> Result<Namespace, NetworkError> {
-    let (send, receive) = oneshot::channel();
     let runtime = tokio::runtime::Handle::current();
     let target = path.to_owned();
     // Use a dedicated thread, because it never returns to its original namespace.
-    std::thread::Builder::new()
-        .name("netns".to_owned())
-        .spawn(move || {
-            // The receiver is gone if the launch was cancelled.
-            let _ = send.send(create_here(&target, &runtime));
-        })
-        .map_err(NetworkError::Socket)?;
-    receive
-        .await
-        .unwrap_or_else(|_| Err(NetworkError::Socket(io::Error::other("the thread died"))))
+    let created = thread::dedicated("netns", move || create_here(&target, &runtime));
+    created.await.map_err(NetworkError::Socket)?
 }
 
 fn create_here(path: &Path, runtime: &tokio::runtime::Handle) -> Result<Namespace, NetworkError> {

@@ -15,13 +15,13 @@ use nix::errno::Errno;
 use nix::fcntl::{AT_FDCWD, OFlag, OpenHow, RenameFlags, ResolveFlag, openat2, renameat2};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, unshare};
-use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::snapshot::lower_directories;
 use super::user::User;
 use crate::file::{FileError, failed};
 use crate::runtime::Launch;
+use crate::thread;
 use crate::volumes::Source;
 
 /// The timeout for accessing a host path, which may be on an unreachable file server.
@@ -145,16 +145,8 @@ pub(super) async fn apart<T: Send + 'static>(
     path: &Path,
     work: impl FnOnce() -> Result<T, FileError> + Send + 'static,
 ) -> Result<T, FileError> {
-    let (send, receive) = oneshot::channel();
-    std::thread::Builder::new()
-        .name("volume".to_owned())
-        .spawn(move || {
-            // The receiver is gone if the launch was cancelled.
-            let _ = send.send(work());
-        })
-        .map_err(failed("start a thread for", path))?;
-    let ended = receive.await;
-    ended.unwrap_or_else(|_| Err(failed("make", path)(io::Error::other("the thread died"))))
+    let result = thread::dedicated("volume", work).await;
+    result.map_err(failed("run a thread for", path))?
 }
 
 fn copy(path: &Path, inside: &str, rootfs: &[Mount]) -> Result<(), FileError> {

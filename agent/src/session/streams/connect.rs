@@ -14,10 +14,10 @@ use roadstead_client::proto::stream::{Connect, End, EndOfData};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 use crate::runtime::stream::{CHUNK, Gone, Incoming, Outgoing, failed};
+use crate::thread;
 
 const DEADLINE: Duration = Duration::from_secs(5);
 
@@ -80,16 +80,8 @@ async fn send(mut client: Incoming, mut port: OwnedWriteHalf) -> Result<(), Gone
 
 /// Connects from a process's network namespace. A socket stays in the namespace in which it was created.
 async fn connect_from(process: u32, port: u16) -> io::Result<TcpStream> {
-    let (send, receive) = oneshot::channel();
     // Use a dedicated thread, because it never returns to its original namespace.
-    std::thread::Builder::new()
-        .name("port".to_owned())
-        .spawn(move || {
-            // The receiver is gone if the client has disconnected.
-            let _ = send.send(connect_here(process, port));
-        })?;
-    let connected = receive.await;
-    let connection = connected.unwrap_or_else(|_| Err(io::Error::other("the thread died")))?;
+    let connection = thread::dedicated("port", move || connect_here(process, port)).await??;
     connection.set_nonblocking(true)?;
     TcpStream::from_std(connection)
 }

@@ -14,9 +14,9 @@ use hyper::body::Incoming;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use nix::sched::{CloneFlags, setns};
 use prost::Message as _;
-use tokio::sync::oneshot;
 
 use crate::task::health::Probe;
+use crate::thread;
 
 const USER_AGENT: &str = "Roadstead-HealthCheck";
 /// The maximum response size in bytes.
@@ -77,15 +77,8 @@ async fn connect(
     namespace: Option<PathBuf>,
     timeout: Duration,
 ) -> io::Result<tokio::net::TcpStream> {
-    let (send, receive) = oneshot::channel();
-    std::thread::Builder::new()
-        .name("health-check".to_owned())
-        .spawn(move || {
-            // The receiver is gone if the check timed out.
-            let _ = send.send(connect_here(port, namespace.as_deref(), timeout));
-        })?;
-    let connected = receive.await;
-    let stream = connected.unwrap_or_else(|_| Err(io::Error::other("the thread died")))?;
+    let connect = move || connect_here(port, namespace.as_deref(), timeout);
+    let stream = thread::dedicated("health-check", connect).await??;
     stream.set_nonblocking(true)?;
     tokio::net::TcpStream::from_std(stream)
 }
