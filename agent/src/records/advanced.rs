@@ -58,18 +58,6 @@ macro_rules! messages {
                 ecs::$name { $($field: $field.written(),)* $($omitted: Default::default(),)* }
             }
         }
-
-        impl From<ecs::$name> for $name {
-            fn from(message: ecs::$name) -> Self {
-                message.written()
-            }
-        }
-
-        impl From<$name> for ecs::$name {
-            fn from(message: $name) -> Self {
-                message.written()
-            }
-        }
     )*};
 }
 

@@ -32,20 +32,20 @@ macro_rules! container {
             $($(#[$advanced_attribute])* $advanced: $advanced_type,)*
         }
 
-        impl From<ecs::ContainerDefinition> for ContainerDefinition {
-            fn from(message: ecs::ContainerDefinition) -> Self {
-                Self {
-                    $($basic: message.$basic.written(),)*
-                    advanced: AdvancedParameters { $($advanced: message.$advanced.written(),)* },
+        impl Written<ContainerDefinition> for ecs::ContainerDefinition {
+            fn written(self) -> ContainerDefinition {
+                ContainerDefinition {
+                    $($basic: self.$basic.written(),)*
+                    advanced: AdvancedParameters { $($advanced: self.$advanced.written(),)* },
                 }
             }
         }
 
-        impl From<ContainerDefinition> for ecs::ContainerDefinition {
-            fn from(stored: ContainerDefinition) -> Self {
-                Self {
-                    $($basic: stored.$basic.written(),)*
-                    $($advanced: stored.advanced.$advanced.written(),)*
+        impl Written<ecs::ContainerDefinition> for ContainerDefinition {
+            fn written(self) -> ecs::ContainerDefinition {
+                ecs::ContainerDefinition {
+                    $($basic: self.$basic.written(),)*
+                    $($advanced: self.advanced.$advanced.written(),)*
                 }
             }
         }

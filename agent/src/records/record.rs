@@ -1,6 +1,6 @@
 //! The on-disk format of a task. These types are used for nothing else.
 //!
-//! Conversions name every field on both sides, so a new task or wire field does not compile until it is handled here.
+//! They name every field of a task, so a new one does not compile until it is handled here.
 //! Give a new field a serde default, because the records of running containers lack it. Increment `VERSION` if an older
 //! agent would misinterpret the record.
 
@@ -8,11 +8,13 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::Ipv4Addr;
 
-use serde::{Deserialize, Serialize};
+use roadstead_client::proto::ecs;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::advanced::{FileSystemMount, Volume};
+use super::advanced::{FileSystemMount, Volume, Written};
 use super::definition::ContainerDefinition;
 use crate::task::health::Health;
+use crate::task::health::ports::PortCheck;
 use crate::task::health::status::StatusChecks;
 use crate::task::readiness::Readiness;
 use crate::task::{
@@ -27,9 +29,10 @@ const VERSION: u32 = 2;
 pub(super) struct Record {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     version: Option<u32>,
-    definition: Definition,
+    #[serde(with = "Definition")]
+    definition: task::Definition,
     wanted: DesiredTaskState,
-    containers: Vec<Container>,
+    containers: Vec<StoredContainer>,
     cause: Option<StopCause>,
     times: Times,
     #[serde(default)]
@@ -44,7 +47,8 @@ pub(super) struct Record {
 }
 
 /// A task's immutable fields.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "task::Definition")]
 struct Definition {
     id: TaskId,
     arn: String,
@@ -56,9 +60,13 @@ struct Definition {
     cpu_units: u32,
     memory_mib: u32,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    volumes: Vec<Volume>,
+    #[serde(serialize_with = "write::<Vec<Volume>, _, _>")]
+    #[serde(deserialize_with = "read::<Vec<Volume>, _, _>")]
+    volumes: Vec<ecs::Volume>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    file_systems: Vec<FileSystemMount>,
+    #[serde(serialize_with = "write::<Vec<FileSystemMount>, _, _>")]
+    #[serde(deserialize_with = "read::<Vec<FileSystemMount>, _, _>")]
+    file_systems: Vec<ecs::FileSystemMount>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     volume_generations: BTreeMap<String, u64>,
     #[serde(default, skip_serializing_if = "is_own")]
@@ -79,8 +87,15 @@ fn is_own(sharing: &Sharing) -> bool {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(transparent)]
+struct StoredContainer(#[serde(with = "Container")] task::Container);
+
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "task::Container")]
 struct Container {
-    definition: ContainerDefinition,
+    #[serde(serialize_with = "write::<ContainerDefinition, _, _>")]
+    #[serde(deserialize_with = "read::<ContainerDefinition, _, _>")]
+    definition: ecs::ContainerDefinition,
     phase: Phase,
     image: Option<Image>,
     network: Option<Attachment>,
@@ -92,6 +107,11 @@ struct Container {
     status: StatusChecks,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     restarts: bool,
+    // These two are reset when the agent restarts.
+    #[serde(skip)]
+    stop: Stop,
+    #[serde(skip)]
+    ports: PortCheck,
 }
 
 impl Record {
@@ -120,9 +140,11 @@ impl Record {
     /// may have dropped some.
     pub(super) fn overtaken_by(self, newer: Self) -> Self {
         let containers = self.containers.into_iter().zip(newer.containers);
-        let containers = containers.map(|(known, newer)| Container {
-            definition: known.definition,
-            ..newer
+        let containers = containers.map(|(known, newer)| {
+            StoredContainer(task::Container {
+                definition: known.0.definition,
+                ..newer.0
+            })
         });
         Self {
             definition: self.definition,
@@ -146,9 +168,9 @@ impl From<&Task> for Record {
         } = task.clone();
         Self {
             version: Some(VERSION),
-            definition: definition.into(),
+            definition,
             wanted,
-            containers: containers.into_iter().map(Container::from).collect(),
+            containers: containers.into_iter().map(StoredContainer).collect(),
             cause,
             times,
             removed,
@@ -161,176 +183,34 @@ impl From<&Task> for Record {
 
 impl From<Record> for Task {
     fn from(record: Record) -> Self {
-        let Record {
-            version: _,
-            definition,
-            wanted,
-            containers,
-            cause,
-            times,
-            removed,
-            readiness,
-            stopping,
-            beside: _,
-        } = record;
         Self {
-            definition: definition.into(),
-            wanted,
-            containers: containers.into_iter().map(task::Container::from).collect(),
-            cause,
-            times,
-            removed,
-            readiness,
-            stopping: stopping.unwrap_or_default(),
+            definition: record.definition,
+            wanted: record.wanted,
+            containers: record
+                .containers
+                .into_iter()
+                .map(|stored| stored.0)
+                .collect(),
+            cause: record.cause,
+            times: record.times,
+            removed: record.removed,
+            readiness: record.readiness,
+            stopping: record.stopping.unwrap_or_default(),
         }
     }
 }
 
-impl From<task::Definition> for Definition {
-    fn from(definition: task::Definition) -> Self {
-        let task::Definition {
-            id,
-            arn,
-            cluster,
-            family,
-            revision,
-            group,
-            network_mode,
-            cpu_units,
-            memory_mib,
-            volumes,
-            file_systems,
-            volume_generations,
-            pid_mode,
-            ipc_mode,
-            assigned_address,
-            gpus,
-            is_new_revision,
-        } = definition;
-        Self {
-            id,
-            arn,
-            cluster,
-            family,
-            revision,
-            group,
-            network_mode,
-            cpu_units,
-            memory_mib,
-            volumes: volumes.into_iter().map(Into::into).collect(),
-            file_systems: file_systems.into_iter().map(Into::into).collect(),
-            volume_generations,
-            pid_mode,
-            ipc_mode,
-            assigned_address,
-            gpus,
-            is_new_revision,
-        }
-    }
+/// Writes a wire message in its on-disk form, `Stored`.
+fn write<Stored: Serialize, Message: Clone + Written<Stored>, S: Serializer>(
+    message: &Message,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    message.clone().written().serialize(serializer)
 }
 
-impl From<Definition> for task::Definition {
-    fn from(definition: Definition) -> Self {
-        let Definition {
-            id,
-            arn,
-            cluster,
-            family,
-            revision,
-            group,
-            network_mode,
-            cpu_units,
-            memory_mib,
-            volumes,
-            file_systems,
-            volume_generations,
-            pid_mode,
-            ipc_mode,
-            assigned_address,
-            gpus,
-            is_new_revision,
-        } = definition;
-        Self {
-            id,
-            arn,
-            cluster,
-            family,
-            revision,
-            group,
-            network_mode,
-            cpu_units,
-            memory_mib,
-            volumes: volumes.into_iter().map(Into::into).collect(),
-            file_systems: file_systems.into_iter().map(Into::into).collect(),
-            volume_generations,
-            pid_mode,
-            ipc_mode,
-            assigned_address,
-            gpus,
-            is_new_revision,
-        }
-    }
-}
-
-impl From<task::Container> for Container {
-    fn from(container: task::Container) -> Self {
-        let task::Container {
-            definition,
-            phase,
-            image,
-            network,
-            exit_code,
-            reason,
-            started_at,
-            health,
-            status,
-            restarts,
-            // Not persisted: these are reset when the agent restarts.
-            stop: _,
-            ports: _,
-        } = container;
-        Self {
-            definition: definition.into(),
-            phase,
-            image,
-            network,
-            exit_code,
-            reason,
-            started_at,
-            health,
-            status,
-            restarts,
-        }
-    }
-}
-
-impl From<Container> for task::Container {
-    fn from(container: Container) -> Self {
-        let Container {
-            definition,
-            phase,
-            image,
-            network,
-            exit_code,
-            reason,
-            started_at,
-            health,
-            status,
-            restarts,
-        } = container;
-        Self {
-            definition: definition.into(),
-            phase,
-            image,
-            network,
-            exit_code,
-            reason,
-            started_at,
-            health,
-            status,
-            restarts,
-            stop: Stop::NotBegun,
-            ports: Default::default(),
-        }
-    }
+/// Reads a wire message from its on-disk form, `Stored`.
+fn read<'de, Stored: Deserialize<'de> + Written<Message>, Message, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Message, D::Error> {
+    Stored::deserialize(deserializer).map(Written::written)
 }

@@ -221,60 +221,13 @@ impl Definition {
     }
 }
 
-/// Returns an error if the container uses an unsupported setting.
+/// Returns an error if the container uses an unsupported log driver.
 fn refusal(definition: &ContainerDefinition) -> Option<DefinitionError> {
-    let ContainerDefinition {
-        name,
-        log_configuration,
-        // All of these are supported.
-        secrets: _,
-        environment_files: _,
-        firelens_configuration: _,
-        roadstead: _,
-        repository_credentials: _,
-        image: _,
-        cpu: _,
-        memory: _,
-        memory_reservation: _,
-        essential: _,
-        port_mappings: _,
-        environment: _,
-        command: _,
-        entry_point: _,
-        user: _,
-        health_check: _,
-        stop_timeout: _,
-        docker_labels: _,
-        readonly_root_filesystem: _,
-        working_directory: _,
-        mount_points: _,
-        volumes_from: _,
-        system_controls: _,
-        depends_on: _,
-        links: _,
-        start_timeout: _,
-        restart_policy: _,
-        hostname: _,
-        extra_hosts: _,
-        dns_servers: _,
-        dns_search_domains: _,
-        linux_parameters: _,
-        ulimits: _,
-        privileged: _,
-        interactive: _,
-        pseudo_terminal: _,
-        docker_security_options: _,
-        disable_networking: _,
-        // Handled by the control plane.
-        version_consistency: _,
-        // The control plane assigns the devices in `gpus`.
-        resource_requirements: _,
-    } = definition;
-    let driver = log_configuration.as_ref();
+    let driver = definition.log_configuration.as_ref();
     let driver = driver.and_then(|log| log.log_driver.as_deref());
     driver.filter(|driver| !LOG_DRIVERS.contains(driver))?;
     Some(DefinitionError::Member {
-        container: name.clone().unwrap_or_default(),
+        container: definition.name().to_owned(),
         member: "a logDriver other than json-file, awslogs and awsfirelens",
     })
 }
