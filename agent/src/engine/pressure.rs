@@ -22,7 +22,7 @@ use crate::host::machine::{reserve_mib, total_mib};
 use crate::network::flows;
 use crate::runtime::containerd::Cgroups;
 use crate::subnet::Subnet;
-use crate::task::{ContainerId, Desired, OutOfMemory, TaskId, container_shares};
+use crate::task::{ContainerId, Desired, OutOfMemory, TaskId};
 use kernel::sysctl;
 use policy::{Host, TaskUse};
 
@@ -99,9 +99,7 @@ impl Monitor {
                 self.limit(history, &host, &tasks, total_mib(&memory));
                 self.score(history, &host, &tasks);
                 history.excess_mib = policy::excess_mib(history.excess_mib, &host, &tasks);
-                if history.measured_at.replace(now).is_none() {
-                    self.update_cpu_shares();
-                }
+                history.measured_at = Some(now);
             }
         }
 
@@ -155,18 +153,6 @@ impl Monitor {
             })
         });
         Some(measured.collect())
-    }
-
-    /// Version 0.4.0 gave Compose tasks the minimum weight. Those that still run would starve beside new ones.
-    fn update_cpu_shares(&self) {
-        let desired = self.desired.borrow().clone().unwrap_or_default();
-        for task in desired.iter().filter(|task| task.cpu_units == 0) {
-            let shares = task.containers.iter().map(container_shares).sum();
-            if let Some(id) = TaskId::parse(&task.task_id).filter(|_| shares > 0) {
-                // A task without a cgroup gets its weight when it starts.
-                drop(self.cgroups.set_cpu_shares(&id, shares));
-            }
-        }
     }
 
     fn evict(&self, history: &mut History, host: &Host, tasks: &[TaskUse]) {

@@ -24,8 +24,6 @@ pub(super) fn leading_to(
 
 /// Returns the script for the table, without ports. Chains are flushed and refilled in one transaction, so a live table
 /// is replaced atomically.
-///
-/// The table outlives the agent, so it may still have an older agent's masquerading chain `outgoing`, which is deleted.
 pub(super) fn rules(
     table: &str,
     bridge: &str,
@@ -64,13 +62,10 @@ add chain ip {table} guard {{ type filter hook prerouting priority raw; }}
 add chain ip {table} incoming {{ type nat hook prerouting priority dstnat; }}
 add chain ip {table} local {{ type nat hook output priority -100; }}
 add chain ip {table} leaving {{ type nat hook postrouting priority srcnat; }}
-add chain ip {table} outgoing
 flush chain ip {table} guard
 flush chain ip {table} incoming
 flush chain ip {table} local
 flush chain ip {table} leaving
-flush chain ip {table} outgoing
-delete chain ip {table} outgoing
 table ip {table} {{
     chain guard {{
         iifname \"{bridge}\" ip daddr 127.0.0.0/8 drop

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use super::{Cgroups, counter, weight, write};
+use super::{Cgroups, counter, write};
 use crate::file::FileError;
 use crate::task::{ContainerId, OutOfMemory, TaskId};
 
@@ -48,18 +48,6 @@ impl Cgroups {
         write(
             &self.file("pids", &self.parent, "pids.max"),
             &count.to_string(),
-        )
-    }
-
-    pub(crate) fn set_cpu_shares(&self, task: &TaskId, shares: u64) -> Result<(), FileError> {
-        let (file, value) = if self.unified {
-            ("cpu.weight", weight(shares))
-        } else {
-            ("cpu.shares", shares)
-        };
-        write(
-            &self.file("cpu", &self.group(Some(task)), file),
-            &value.to_string(),
         )
     }
 
