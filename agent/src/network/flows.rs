@@ -177,13 +177,11 @@ fn within(parent: &[u8], kind: u16) -> Option<&[u8]> {
 fn ends(tuple: &[u8]) -> Option<(End, End)> {
     let (addresses, protocol) = (within(tuple, 1)?, within(tuple, 2)?);
     let address = |kind| {
-        let found = attributes(addresses).find(|attribute| attribute.0 == kind)?;
-        Some(Ipv4Addr::from(*found.1.first_chunk::<4>()?))
+        Some(Ipv4Addr::from(
+            *within(addresses, kind)?.first_chunk::<4>()?,
+        ))
     };
-    let port = |kind| {
-        let found = attributes(protocol).find(|attribute| attribute.0 == kind)?;
-        Some(u16::from_be_bytes(*found.1.first_chunk::<2>()?))
-    };
+    let port = |kind| Some(u16::from_be_bytes(*within(protocol, kind)?.first_chunk()?));
     Some(((address(1)?, port(2)?), (address(2)?, port(3)?)))
 }
 

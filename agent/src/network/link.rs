@@ -1,6 +1,5 @@
 //! Manages the bridge and each container's veth pair through netlink.
 
-use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::fd::AsRawFd;
 
@@ -27,14 +26,9 @@ const DEFAULT_MTU: u32 = 1500;
 pub(super) const MAX_MTU: u32 = 65_535;
 
 /// A netlink socket in the host's network namespace.
+#[derive(Debug)]
 pub(super) struct Links {
     pub(super) handle: Handle,
-}
-
-impl fmt::Debug for Links {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("Links")
-    }
 }
 
 /// Returns the name of the host end of a container's veth pair. Hashed to fit the 15-byte limit.

@@ -2,7 +2,6 @@
 //!
 //! Uses netlink notifications, so no polling is needed.
 
-use std::fmt;
 use std::io;
 
 use netlink_sys::{AsyncSocket, AsyncSocketExt as _, SocketAddr, TokioSocket};
@@ -20,12 +19,6 @@ const CHAINS_AND_RULES: [u8; 4] = [3, 5, 6, 8];
 
 pub(super) struct Changes {
     socket: TokioSocket,
-}
-
-impl fmt::Debug for Changes {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("Changes")
-    }
 }
 
 impl Changes {

@@ -104,6 +104,16 @@ pub(super) fn answer<T>(result: Result<Response<T>, Status>) -> Result<T, Contai
     Ok(result?.into_inner())
 }
 
+/// Like [`answer`], but returns `None` for `NotFound`.
+pub(super) fn optional<T>(
+    result: Result<Response<T>, Status>,
+) -> Result<Option<T>, ContainerdError> {
+    match answer(result) {
+        Err(error) if error.is(Code::NotFound) => Ok(None),
+        other => other.map(Some),
+    }
+}
+
 /// Treats a given status code, such as `AlreadyExists` or `NotFound`, as success.
 pub(super) trait Tolerate {
     fn unless(self, code: Code) -> Result<(), ContainerdError>;

@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Code;
 
-use super::client::{Client, ContainerdError, Lease, answer};
+use super::client::{Client, ContainerdError, Lease, answer, optional};
 use super::image::{ImageError, size};
 use crate::runtime::cluster_registry::Chunks;
 
@@ -34,11 +34,7 @@ impl Client {
         let info = ContentClient::new(self.channel())
             .info(self.request(request))
             .await;
-        match answer(info) {
-            Ok(_) => Ok(true),
-            Err(error) if error.is(Code::NotFound) => Ok(false),
-            Err(error) => Err(error),
-        }
+        Ok(optional(info)?.is_some())
     }
 
     /// Reads a manifest, an index or a configuration.

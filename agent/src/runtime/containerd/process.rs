@@ -10,7 +10,7 @@ use tonic::Code;
 use tracing::debug;
 
 use super::Containerd;
-use super::client::{ContainerdError, Tolerate, answer};
+use super::client::{ContainerdError, Tolerate, answer, optional};
 use super::launch::operation;
 use crate::runtime::{Cause, RuntimeError};
 use crate::task::{ContainerId, ContainerProgress, Exit};
@@ -102,19 +102,8 @@ impl Containerd {
 
     /// Returns the PID of a container's main process, or `None` if it is gone.
     pub(super) async fn pid(&self, id: &ContainerId) -> Result<Option<u32>, ContainerdError> {
-        let get = GetRequest {
-            container_id: id.to_string(),
-            ..GetRequest::default()
-        };
-        let mut tasks = self.client.tasks();
-        match answer(tasks.get(self.client.request(get)).await) {
-            Ok(got) => Ok(got
-                .process
-                .map(|process| process.pid)
-                .filter(|pid| *pid != 0)),
-            Err(error) if error.is(Code::NotFound) => Ok(None),
-            Err(error) => Err(error),
-        }
+        let process = self.first_process(id).await?;
+        Ok(process.map(|process| process.pid).filter(|pid| *pid != 0))
     }
 
     /// Returns a task's state and exit status, or `None` without a task.
@@ -133,11 +122,8 @@ impl Containerd {
             ..GetRequest::default()
         };
         let mut tasks = self.client.tasks();
-        match answer(tasks.get(self.client.request(get)).await) {
-            Ok(got) => Ok(got.process),
-            Err(error) if error.is(Code::NotFound) => Ok(None),
-            Err(error) => Err(error),
-        }
+        let response = optional(tasks.get(self.client.request(get)).await)?;
+        Ok(response.and_then(|response| response.process))
     }
 
     /// SIGKILL can also result from a stop timeout, so an OOM kill is only reported if the cgroup counted one.

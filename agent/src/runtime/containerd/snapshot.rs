@@ -18,7 +18,7 @@ use oci_spec::image::Descriptor;
 use tonic::{Code, Request};
 use tracing::debug;
 
-use super::client::{Client, ContainerdError, Lease, Tolerate, answer};
+use super::client::{Client, ContainerdError, Lease, Tolerate, answer, optional};
 use super::image::{ImageError, to_containerd};
 
 pub(super) const SNAPSHOTTER: &str = "overlayfs";
@@ -36,11 +36,7 @@ impl Client {
         let stat = SnapshotsClient::new(self.channel())
             .stat(self.request(request))
             .await;
-        match answer(stat) {
-            Ok(_) => Ok(true),
-            Err(error) if error.is(Code::NotFound) => Ok(false),
-            Err(error) => Err(error),
-        }
+        Ok(optional(stat)?.is_some())
     }
 
     /// Prepares a container's writable layer on top of its image, and returns its mounts.

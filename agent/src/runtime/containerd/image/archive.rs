@@ -190,10 +190,7 @@ impl Archive {
             Document::Index(index) => {
                 let chosen = for_this_machine(&index)?.digest().as_ref();
                 let bytes = self.blob(chosen)?;
-                match Document::parse(chosen, &bytes)? {
-                    Document::Manifest(manifest) => Ok((*manifest, bytes)),
-                    Document::Index(_) => Err(ImageError::Platform(chosen.to_owned())),
-                }
+                Ok((Document::parse_manifest(chosen, &bytes)?, bytes))
             }
         }
     }

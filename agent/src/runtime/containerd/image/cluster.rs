@@ -30,9 +30,7 @@ impl Images {
             return Ok(Some(ready));
         }
         let bytes = document(cluster, &digest).await?;
-        let Document::Manifest(manifest) = Document::parse(&digest, &bytes)? else {
-            return Err(ImageError::Platform(digest));
-        };
+        let manifest = Document::parse_manifest(&digest, &bytes)?;
         let config = document(cluster, manifest.config().digest().as_ref()).await?;
         let lease = self.client.begin_lease().await?;
         let documents = Documents {
@@ -125,11 +123,8 @@ pub(super) async fn describe(
     let Some(digest) = resolve(cluster, name).await? else {
         return Ok(None);
     };
-    let Document::Manifest(manifest) =
-        Document::parse(&digest, &document(cluster, &digest).await?)?
-    else {
-        return Err(ImageError::Platform(digest));
-    };
+    let bytes = document(cluster, &digest).await?;
+    let manifest = Box::new(Document::parse_manifest(&digest, &bytes)?);
     let config = document(cluster, manifest.config().digest().as_ref()).await?;
     Ok(Some((manifest, config)))
 }

@@ -256,10 +256,7 @@ impl Images {
 
     pub(super) async fn manifest(&self, digest: &str) -> Result<ImageManifest, ImageError> {
         let bytes = self.client.read_document(digest).await?;
-        match Document::parse(digest, &bytes)? {
-            Document::Manifest(manifest) => Ok(*manifest),
-            Document::Index(_) => Err(ImageError::Platform(digest.to_owned())),
-        }
+        Document::parse_manifest(digest, &bytes)
     }
 
     async fn name(

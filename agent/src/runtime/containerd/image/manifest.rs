@@ -27,6 +27,14 @@ impl Document {
                 cause,
             })
     }
+
+    /// Parses a document that must be the manifest of one platform.
+    pub(super) fn parse_manifest(digest: &str, bytes: &[u8]) -> Result<ImageManifest, ImageError> {
+        match Self::parse(digest, bytes)? {
+            Self::Manifest(manifest) => Ok(*manifest),
+            Self::Index(_) => Err(ImageError::Platform(digest.to_owned())),
+        }
+    }
 }
 
 /// Returns the descriptor of a manifest with these bytes.
