@@ -20,10 +20,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use roadstead_client::proto::ecs::{ContainerDefinition, HostEntry};
-use roadstead_client::proto::stream::{End, Execute};
-use tokio_util::sync::CancellationToken;
 
-use self::stream::{Incoming, Outgoing};
 use crate::task::health::{Probe, ProbeResult};
 use crate::task::{
     Attachment, Container, ContainerId, ContainerProgress, Definition, Exit, Image, NetworkMode,
@@ -118,7 +115,7 @@ pub enum RuntimeError {
     Restore(#[source] Cause),
 }
 
-/// A container runtime.
+/// The operations of a container runtime that the engine uses.
 pub trait Runtime: Send + Sync + 'static {
     /// Restores the network attachments of existing containers. Returns the state of every container, including
     /// unexpected ones.
@@ -135,16 +132,6 @@ pub trait Runtime: Send + Sync + 'static {
         definition: &ContainerDefinition,
         asked: Instant,
     ) -> impl Future<Output = Result<Image, RuntimeError>> + Send;
-
-    /// Returns the `VOLUME` paths of an image without fetching its layers.
-    fn image_volumes(&self, image: &str)
-    -> impl Future<Output = Result<Vec<String>, Cause>> + Send;
-
-    /// Returns the digest that a pull of an image would get now.
-    fn resolve_tag(
-        &self,
-        image: &str,
-    ) -> impl Future<Output = Result<roadstead_client::proto::stream::TagStatus, Cause>> + Send;
 
     /// Creates and starts a container. Does nothing if it is already running.
     fn launch(&self, launch: &Launch) -> impl Future<Output = Result<(), RuntimeError>> + Send;
@@ -170,31 +157,11 @@ pub trait Runtime: Send + Sync + 'static {
         timeout: Duration,
     ) -> impl Future<Output = Result<ProbeResult, RuntimeError>> + Send;
 
-    /// Runs a client's command in a container. If the client disconnects or `stop` is cancelled before it exits, the
-    /// command and its descendants are killed.
-    fn exec(
-        &self,
-        id: &ContainerId,
-        execute: &Execute,
-        from_client: Incoming,
-        client: Outgoing,
-        stop: &CancellationToken,
-    ) -> impl Future<Output = Result<End, RuntimeError>> + Send;
-
     /// Returns the PID of a container's main process, or `None` if it is not running.
     fn process_id(
         &self,
         id: &ContainerId,
     ) -> impl Future<Output = Result<Option<u32>, RuntimeError>> + Send;
-
-    /// Reads a container's resource usage, or `None` if it is not running. May block on file I/O.
-    fn usage(&self, id: &ContainerId) -> Option<Usage>;
-
-    /// Returns the directory of a container's writable layer, or `None` if it has none or the runtime does not answer.
-    fn writable_layer(&self, id: &ContainerId) -> impl Future<Output = Option<PathBuf>> + Send;
-
-    /// Returns the directory that holds the writable layers, if the runtime reports it.
-    fn layer_directory(&self) -> impl Future<Output = Option<PathBuf>> + Send;
 
     /// Releases a stopped container's process, network and ports. Its files are retained.
     fn release(

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 pub(crate) use crate::host::size::directory_size;
-use crate::runtime::Runtime;
+use crate::runtime::containerd::Containerd;
 use crate::task::{ContainerId, Desired, TaskId};
 use crate::volumes::Volumes;
 pub(crate) use policy::Eviction;
@@ -29,8 +29,8 @@ const MEASURE_INTERVAL: Duration = Duration::from_secs(10);
 const MEASURE_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
-pub(crate) struct Monitor<R> {
-    pub(crate) runtime: Arc<R>,
+pub(crate) struct Monitor {
+    pub(crate) runtime: Arc<Containerd>,
     pub(crate) data_dir: PathBuf,
     pub(crate) volumes: Volumes,
     pub(crate) desired: watch::Receiver<Desired>,
@@ -39,7 +39,7 @@ pub(crate) struct Monitor<R> {
     pub(crate) pressure: watch::Sender<bool>,
 }
 
-impl<R: Runtime> Monitor<R> {
+impl Monitor {
     pub(crate) async fn run(self) {
         let layers = self.runtime.layer_directory().await;
         // Each task's usage when there was last enough space.

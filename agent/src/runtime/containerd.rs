@@ -37,8 +37,6 @@ use std::time::{Duration, Instant};
 use containerd_client::services::v1::ListTasksRequest;
 use containerd_client::types::v1::Status;
 use roadstead_client::proto::ecs::ContainerDefinition;
-use roadstead_client::proto::stream::{End, Execute};
-use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
 pub use self::managed::{ManagedContainerd, ManagedContainerdError};
@@ -46,7 +44,6 @@ use crate::config::{self, Config};
 use crate::network::Network;
 use crate::runtime::cluster_registry::ClusterRegistry;
 use crate::runtime::secrets::Secrets;
-use crate::runtime::stream::{Incoming, Outgoing};
 use crate::runtime::{Launch, Runtime, RuntimeError, Usage};
 use crate::task::health::{Probe, ProbeResult};
 use crate::task::{Attachment, ContainerId, ContainerProgress, Image, TaskId};
@@ -139,6 +136,37 @@ impl Containerd {
 
     pub(crate) fn images(&self) -> Arc<Images> {
         Arc::clone(&self.images)
+    }
+
+    /// Returns the `VOLUME` paths of an image without fetching its layers.
+    pub(crate) async fn image_volumes(&self, image: &str) -> Result<Vec<String>, super::Cause> {
+        Ok(volume::of_image(
+            &self.images.inspect(&image.parse()?).await?,
+        ))
+    }
+
+    /// Returns the digest that a pull of an image would get now.
+    pub(crate) async fn resolve_tag(
+        &self,
+        image: &str,
+    ) -> Result<roadstead_client::proto::stream::TagStatus, super::Cause> {
+        Ok(self.images.resolve_tag(&image.parse()?).await?)
+    }
+
+    /// Reads a container's resource usage, or `None` if it is not running. May block on file I/O.
+    pub(crate) fn usage(&self, id: &ContainerId) -> Option<Usage> {
+        self.cgroups.usage(id)
+    }
+
+    /// Returns the directory of a container's writable layer, or `None` if it has none or the runtime does not answer.
+    pub(crate) async fn writable_layer(&self, id: &ContainerId) -> Option<PathBuf> {
+        let mounts = self.client.rootfs(&id.to_string()).await.ok()?;
+        snapshot::layers(&mounts).into_iter().next()
+    }
+
+    /// Returns the directory that holds the writable layers, if the runtime reports it.
+    pub(crate) async fn layer_directory(&self) -> Option<PathBuf> {
+        self.images.directory().await
     }
 
     /// Removes the agent's cgroup. Call this after all tasks have been removed.
@@ -296,19 +324,6 @@ impl Runtime for Containerd {
         }
     }
 
-    async fn image_volumes(&self, image: &str) -> Result<Vec<String>, super::Cause> {
-        Ok(volume::of_image(
-            &self.images.inspect(&image.parse()?).await?,
-        ))
-    }
-
-    async fn resolve_tag(
-        &self,
-        image: &str,
-    ) -> Result<roadstead_client::proto::stream::TagStatus, super::Cause> {
-        Ok(self.images.resolve_tag(&image.parse()?).await?)
-    }
-
     async fn launch(&self, launch: &Launch) -> Result<(), RuntimeError> {
         self.check_daemon().await?;
         self.check_capabilities(launch).await?;
@@ -359,36 +374,11 @@ impl Runtime for Containerd {
         result
     }
 
-    async fn exec(
-        &self,
-        id: &ContainerId,
-        execute: &Execute,
-        from_client: Incoming,
-        client: Outgoing,
-        stop: &CancellationToken,
-    ) -> Result<End, RuntimeError> {
-        let command = self.run_command(id, execute, from_client, client, stop);
-        Box::pin(command).await
-    }
-
     async fn process_id(&self, id: &ContainerId) -> Result<Option<u32>, RuntimeError> {
         let process = self.first_process(id).await;
         let process = process.map_err(|error| launch::operation("find", id, error))?;
         let running = process.filter(|process| process.status() == Status::Running);
         Ok(running.map(|process| process.pid))
-    }
-
-    fn usage(&self, id: &ContainerId) -> Option<Usage> {
-        self.cgroups.usage(id)
-    }
-
-    async fn writable_layer(&self, id: &ContainerId) -> Option<PathBuf> {
-        let mounts = self.client.rootfs(&id.to_string()).await.ok()?;
-        snapshot::layers(&mounts).into_iter().next()
-    }
-
-    async fn layer_directory(&self) -> Option<PathBuf> {
-        self.images.directory().await
     }
 
     async fn release(&self, id: &ContainerId, network: &Attachment) -> Result<(), RuntimeError> {

@@ -26,7 +26,8 @@ use tracing::{debug, info, warn};
 
 use crate::file::FileError;
 use crate::records::Records;
-use crate::runtime::Runtime;
+use crate::runtime::Runtime as _;
+use crate::runtime::containerd::Containerd;
 use crate::runtime::stream::{Incoming, Outgoing, failed};
 use crate::task::{ContainerId, TaskId};
 use crate::volumes::Volumes;
@@ -44,8 +45,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Opens streams when the control plane asks for them.
 #[derive(Debug)]
-pub(crate) struct Streams<R> {
-    pub(crate) runtime: Arc<R>,
+pub(crate) struct Streams {
+    pub(crate) runtime: Arc<Containerd>,
     pub(crate) records: Records,
     pub(crate) volumes: Volumes,
     /// `None` with a runtime that cannot pause tasks.
@@ -53,7 +54,7 @@ pub(crate) struct Streams<R> {
     pub(crate) control_plane: ControlPlane,
 }
 
-impl<R: Runtime> Streams<R> {
+impl Streams {
     /// Serves streams until `stop` is cancelled, then waits for their commands to end.
     pub(crate) async fn run(self, mut asked: mpsc::Receiver<OpenStream>, stop: &CancellationToken) {
         let (streams, open) = (Arc::new(self), TaskTracker::new());
@@ -166,7 +167,7 @@ impl<R: Runtime> Streams<R> {
                 volume::write(&self.volumes, &volume, incoming, client, stop).await
             }
             Purpose::InspectImage(image) => {
-                image::inspect(&*self.runtime, &image.name, client).await
+                image::inspect(&self.runtime, &image.name, client).await
             }
             Purpose::Execute(execute) => {
                 let id = match self.find(&request).await {
@@ -174,10 +175,11 @@ impl<R: Runtime> Streams<R> {
                     Err(end) => return end,
                 };
                 info!(caller, task, container, command = ?execute.command, "a command is run");
-                let ended = self
-                    .runtime
-                    .exec(&id, &execute, incoming, client, stop)
-                    .await;
+                let ended = Box::pin(
+                    self.runtime
+                        .run_command(&id, &execute, incoming, client, stop),
+                )
+                .await;
                 let end = ended.unwrap_or_else(|error| failed(with_causes(&error)));
                 info!(
                     caller,

@@ -23,7 +23,7 @@ use tracing::debug;
 
 use crate::config::Config;
 use crate::route_table;
-use crate::runtime::Runtime;
+use crate::runtime::containerd::Containerd;
 use crate::task::ContainerId;
 use crate::volumes::Volumes;
 
@@ -42,8 +42,8 @@ pub(crate) struct PendingUsageRequest {
 }
 
 /// Handles usage requests sequentially until `stop` is cancelled.
-pub(crate) async fn answer<R: Runtime>(
-    runtime: Arc<R>,
+pub(crate) async fn answer(
+    runtime: Arc<Containerd>,
     config: &Config,
     report: watch::Receiver<TaskReport>,
     mut asked: mpsc::Receiver<PendingUsageRequest>,
@@ -68,7 +68,7 @@ pub(crate) async fn answer<R: Runtime>(
             .then(|| Volumes::new(config.volumes_dir()));
         let sample = move || InstanceUsage {
             volume_copies: volumes.map_or_else(Vec::new, |volumes| volumes.copies()),
-            ..read(&*runtime, &data_dir, &report)
+            ..read(&runtime, &data_dir, &report)
         };
         let sampled = roadstead_client::spawn_blocking(sample).await;
         let report = ReportUsageRequest {
@@ -83,7 +83,7 @@ pub(crate) async fn answer<R: Runtime>(
 }
 
 /// Reads the usage of this host and of the containers that a report says are running.
-pub(crate) fn read(runtime: &impl Runtime, data_dir: &Path, report: &TaskReport) -> InstanceUsage {
+pub(crate) fn read(runtime: &Containerd, data_dir: &Path, report: &TaskReport) -> InstanceUsage {
     let memory = Meminfo::current().ok();
     let routes = route_table::read().unwrap_or_default();
     let has_default_route = |name: &str| {

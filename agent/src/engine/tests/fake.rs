@@ -9,12 +9,9 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
 use roadstead_client::proto::ecs::ContainerDefinition;
-use roadstead_client::proto::stream::{End, Execute};
 use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
 
-use crate::runtime::stream::{Incoming, Outgoing, failed};
-use crate::runtime::{Cause, Launch, Runtime, RuntimeError, Usage};
+use crate::runtime::{Launch, Runtime, RuntimeError};
 use crate::task::health::{Probe, ProbeResult};
 use crate::task::{Attachment, ContainerId, ContainerProgress, Exit, Image, TaskId};
 
@@ -145,17 +142,6 @@ impl Runtime for Fake {
         }
     }
 
-    async fn image_volumes(&self, _image: &str) -> Result<Vec<String>, Cause> {
-        Ok(Vec::new())
-    }
-
-    async fn resolve_tag(
-        &self,
-        _image: &str,
-    ) -> Result<roadstead_client::proto::stream::TagStatus, Cause> {
-        Err("this runtime has no registry".into())
-    }
-
     async fn launch(&self, launch: &Launch) -> Result<(), RuntimeError> {
         let image = launch.container.definition.image.clone();
         let image = image.unwrap_or_default();
@@ -230,31 +216,8 @@ impl Runtime for Fake {
         })
     }
 
-    async fn exec(
-        &self,
-        _id: &ContainerId,
-        _execute: &Execute,
-        _from_client: Incoming,
-        _client: Outgoing,
-        _stop: &CancellationToken,
-    ) -> Result<End, RuntimeError> {
-        Ok(failed("nothing really runs here"))
-    }
-
     async fn process_id(&self, _id: &ContainerId) -> Result<Option<u32>, RuntimeError> {
         Ok(None)
-    }
-
-    fn usage(&self, _id: &ContainerId) -> Option<Usage> {
-        None
-    }
-
-    async fn writable_layer(&self, _id: &ContainerId) -> Option<std::path::PathBuf> {
-        None
-    }
-
-    async fn layer_directory(&self) -> Option<std::path::PathBuf> {
-        None
     }
 
     async fn release(&self, id: &ContainerId, _network: &Attachment) -> Result<(), RuntimeError> {

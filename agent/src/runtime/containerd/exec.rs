@@ -47,7 +47,9 @@ enum Next {
 }
 
 impl Containerd {
-    pub(super) async fn run_command(
+    /// Runs a client's command in a container. If the client disconnects or `stop` is cancelled before it exits, the
+    /// command and its descendants are killed.
+    pub(crate) async fn run_command(
         &self,
         id: &ContainerId,
         execute: &Execute,

@@ -7,7 +7,7 @@ use roadstead_client::proto::stream::{End, Opened, TagStatus};
 use roadstead_client::with_causes;
 use tokio::time::timeout;
 
-use crate::runtime::Runtime;
+use crate::runtime::containerd::Containerd;
 use crate::runtime::stream::{Outgoing, failed};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -15,7 +15,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const TAG_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_VOLUMES: usize = 100;
 
-pub(super) async fn inspect(runtime: &impl Runtime, image: &str, client: Outgoing) -> End {
+pub(super) async fn inspect(runtime: &Containerd, image: &str, client: Outgoing) -> End {
     let paths = match timeout(TIMEOUT, Box::pin(runtime.image_volumes(image))).await {
         Ok(Ok(paths)) if paths.len() <= MAX_VOLUMES => paths,
         Ok(Ok(_)) => return failed(format!("it has more than {MAX_VOLUMES} volumes")),

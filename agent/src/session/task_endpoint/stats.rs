@@ -11,8 +11,8 @@ use procfs::process::Process;
 use procfs::{Current as _, CurrentSI as _, KernelStats, Meminfo};
 use serde_json::{Map, Value, json};
 
+use crate::runtime::Usage;
 use crate::runtime::containerd::Containerd;
-use crate::runtime::{Runtime as _, Usage};
 use crate::task::ContainerId;
 
 /// /proc/stat counts in hundredths of a second.
