@@ -41,7 +41,8 @@ impl Filter {
         } = serde_json::from_str(text).ok()?;
         Some(Self {
             name,
-            pattern: Pattern::parse(&pattern).ok()?,
+            // Earlier releases accepted and stored patterns that begin with a byte-order mark.
+            pattern: Pattern::parse(pattern.trim_start_matches('\u{feff}')).ok()?,
             transformation,
             points: Mutex::default(),
         })

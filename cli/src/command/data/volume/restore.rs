@@ -5,6 +5,7 @@ use std::io::{self, BufRead, BufReader, Read, Write as _};
 use std::path::Path;
 
 use flate2::bufread::MultiGzDecoder;
+use roadstead_archive::Compression;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::progress::byte_counter;
@@ -147,23 +148,14 @@ fn open(file: &str) -> Result<Box<dyn Read + Send>, Error> {
     let beginning = reader
         .fill_buf()
         .map_err(|error| unfit(error.to_string()))?;
-    if let Some(other) = compression(beginning) {
-        return Err(unfit(format!(
-            "it is compressed with {other}, and only gzip is supported; decompress it first: {other} -dc FILE | ctl volume restore VOLUME -"
-        )));
+    match Compression::detect(beginning) {
+        None => Ok(Box::new(reader)),
+        Some(Compression::Gzip) => Ok(Box::new(MultiGzDecoder::new(reader))),
+        Some(other) => {
+            let other = other.name();
+            Err(unfit(format!(
+                "it is compressed with {other}, and only gzip is supported; decompress it first: {other} -dc FILE | ctl volume restore VOLUME -"
+            )))
+        }
     }
-    if beginning.starts_with(&[0x1f, 0x8b]) {
-        return Ok(Box::new(MultiGzDecoder::new(reader)));
-    }
-    Ok(Box::new(reader))
-}
-
-fn compression(beginning: &[u8]) -> Option<&'static str> {
-    let known: [(&[u8], _); 3] = [
-        (&[0x28, 0xb5, 0x2f, 0xfd], "zstd"),
-        (&[0xfd, b'7', b'z', b'X', b'Z'], "xz"),
-        (b"BZh", "bzip2"),
-    ];
-    let found = known.iter().find(|(magic, _)| beginning.starts_with(magic));
-    found.map(|(_, name)| *name)
 }

@@ -12,6 +12,7 @@ use flate2::bufread::MultiGzDecoder;
 use futures_util::future::try_join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use ring::digest::{Context, Digest, SHA256, digest};
+use roadstead_archive::Compression;
 use roadstead_client::proto::console::RegistryLogin;
 use roadstead_client::registry::{Manifest, RemoteRepository};
 use tokio::sync::mpsc;
@@ -157,16 +158,15 @@ async fn push_layer(repository: &RemoteRepository, path: PathBuf) -> Result<Desc
 
 /// Writes a layer with zstd, whichever compression it has. The bytes are the same for any number of threads above zero.
 fn compress(mut layer: impl BufRead, mut output: impl Write, threads: u32) -> io::Result<()> {
-    let start = layer.fill_buf()?;
-    let is_gzip = start.starts_with(&[0x1f, 0x8b]);
-    if start.starts_with(&[0x28, 0xb5, 0x2f, 0xfd]) {
+    let compression = Compression::detect(layer.fill_buf()?);
+    if compression == Some(Compression::Zstd) {
         io::copy(&mut layer, &mut output)?;
         return output.flush();
     }
 
     let mut encoder = zstd::stream::write::Encoder::new(output, zstd::DEFAULT_COMPRESSION_LEVEL)?;
     encoder.multithread(threads)?;
-    if is_gzip {
+    if compression == Some(Compression::Gzip) {
         io::copy(&mut MultiGzDecoder::new(layer), &mut encoder)?;
     } else {
         io::copy(&mut layer, &mut encoder)?;
