@@ -455,18 +455,22 @@ write_settings() {
 # Debian's SELinux policy moves a containerd that a service starts into Docker's domain, which cannot access the agent's files.
 policy_confines_containerd() { [[ $(stat --dereference --format %C "$(command -v containerd)" 2>/dev/null) == *:dockerd_exec_t:* ]]; }
 
+unit_settings() { [ ! -e "$1" ] || sed '/^#/d' "$1"; }
+
 reload=''
 install_unit() {
-    local role=$1 unit edits=(-e "s|/usr/local/bin/ctl|$binary|") note=''
+    local role=$1 unit old_settings edits=(-e "s|/usr/local/bin/ctl|$binary|") note=''
     unit=$(unit_of "$role").service
     [ -r "$own_units/$unit" ] || fail "$own_units/$unit is missing: the units/ directory must be next to provision.sh"
     if [ "$role" = agent ] && policy_confines_containerd; then
         edits+=(-e '/^ExecStart=/a SELinuxContext=system_u:system_r:unconfined_t:s0')
         note=", which runs the agent, its containerd and containers in the SELinux domain unconfined_t"
     fi
+    old_settings=$(unit_settings "$units/$unit")
     if sed "${edits[@]}" "$own_units/$unit" | put "$units/$unit" 0644; then
         reload=yes
-        renewed[$role]=yes
+        # New comments need no restart, which would close the load balancer's long-lived connections.
+        [ "$(unit_settings "$units/$unit")" = "$old_settings" ] || renewed[$role]=yes
         changed "wrote $units/$unit$note"
     fi
 }

@@ -399,6 +399,8 @@ for role in server agent; do
         says "$role is healthy" provision "$host" --binary /files/ctl-next "$role"
     done
 done
+# A unit that differs only in its comments must not turn the handover into a restart.
+on s1 sed -i '1i # A comment from an earlier release.' /etc/systemd/system/roadstead-lb.service
 for host in s1 s3; do
     before=$(main_pid "$host" lb)
     says "lb: handing over" provision "$host" --binary /files/ctl-next lb
