@@ -1,4 +1,5 @@
-# The jobs of a developer and of CI. `make demo` and `make test` install what is missing and say what and why.
+# Build, test and release targets, for developers and CI. `make demo` and `make test` install missing dependencies, and print the
+# reason for each one.
 
 SHELL := /bin/bash
 # `make package ARCH=aarch64` cross-compiles.
@@ -8,12 +9,12 @@ machine := $(ARCH)-unknown-linux-gnu
 ifneq ($(native),aarch64)
 export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER ?= aarch64-linux-gnu-gcc
 endif
-# For the demo and the tests.
+# Unoptimised binaries, for the demo and the tests.
 binaries := $(CURDIR)/target/$(machine)/debug
-# For packages and benchmarks.
+# Optimised binaries, for packages and benchmarks.
 optimised := $(CURDIR)/target/$(machine)/dist
 
-# Static, so that the same file runs on every host, and so that the sample service can be an image of its own.
+# Link statically, so that one binary runs on every host, and so that the sample service's image needs no other files.
 static := -C target-feature=+crt-static
 # The compiler is about an eighth faster when its allocator uses huge pages.
 environment := MALLOC_CONF=thp:always,metadata_thp:always CARGO_BUILD_TARGET=$(machine)
@@ -32,12 +33,12 @@ export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
 .PHONY: build client build-optimised demo demo-down docs package package-macos release release-packages release-site advisories test test-extended test-server test-e2e test-long test-faults test-applications test-bootstrap test-install test-systemd test-distribution test-arm64 test-vm test-containerd2 test-nfs test-full-host test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-logs bench-network bench-volumes bench-server
 
-# The binaries that the tests use too. Naming an example makes Cargo enable the features that only tests need, so `make test` compiles
-# nothing again.
+# Builds the binaries for the demo and the tests. Naming an example makes Cargo enable the test-only features, so `make test` does not
+# have to recompile anything.
 build:
 	$(cargo) build --locked --workspace --bin ctl --bin load --bin sample-service --example table_file
 
-# `ctl` without the server, the agent and the load balancer. This also works on macOS.
+# Builds `ctl` without the server, the agent and the load balancer. This also works on macOS.
 client:
 	CARGO_PROFILE_DEV_PANIC=abort $(if $(filter Linux,$(shell uname -s)),$(cargo),cargo) build --locked --target-dir target/client -p roadstead-cli --no-default-features
 
@@ -53,19 +54,19 @@ demo:
 demo-down:
 	packaging/demo-down.sh "$(binaries)"
 
-# `test` has the unit, in-process and simulation tests, and the end-to-end tests of the main promises. `test-extended` has the tests
-# that need more tools or time. PART=1/3 runs a third of the tests, also of `make test-long`.
+# `test` runs the unit, in-process and simulation tests, and the main end-to-end tests. `test-extended` runs the tests that need more
+# tools or time. PART=1/3 runs the first third of the tests, and also works with `make test-long`.
 test test-extended:
 	@tests/tools/preflight.sh $@
 	tests/setup.sh build
 	$(unoptimised) PROPTEST_RNG_SEED=16 ROADSTEAD_CTL="$(binaries)/ctl" tests/run.sh $@
 
-# The server's in-process tests, or those whose name contains TEST: the quickest loop while you edit a handler.
+# Runs the server's in-process tests, or only those whose name contains TEST. This is the quickest check while you edit a handler.
 test-server:
 	tests/setup.sh compile
 	CARGO_INCREMENTAL=1 cargo test --locked --target-dir target/server -p roadstead-server --lib $(TEST)
 
-# The end-to-end tests whose name contains TEST, one at a time, without building the unit tests.
+# Runs the end-to-end tests whose name contains TEST, one at a time, without building the unit tests.
 test-e2e:
 	@tests/tools/preflight.sh $@
 	tests/setup.sh build run test extended
@@ -73,9 +74,9 @@ test-e2e:
 	CARGO_INCREMENTAL=1 ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run --locked --workspace --test e2e --test-threads 1 \
 	    --run-ignored all -E "not $$(tests/tools/tests-of.sh test-long)" $(TEST)
 
-# The slow tests: thousands of random histories, an upgrade from the last release, AWS's other clients, Terraform and more. It continues
-# after a failure. It first builds the last release, and the one before it, which must be rejected. ROADSTEAD_RELEASED_CTL and
-# ROADSTEAD_UNSUPPORTED_CTL name existing binaries instead.
+# Runs the slow tests, and continues after a failure: thousands of random histories, an upgrade from the last release, AWS's other
+# clients, Terraform and more. It first builds the last release, and the release before that, which servers must reject. To use existing
+# binaries instead, set ROADSTEAD_RELEASED_CTL and ROADSTEAD_UNSUPPORTED_CTL.
 long := $(cargo) nextest run --workspace --locked --test-threads $$((2 * $$(nproc))) --profile long $(if $(PART),--partition hash:$(PART) --no-tests warn)
 ROADSTEAD_RELEASED_CTL ?= $$(tests/tools/released.sh 67f2570 $(release-build))
 ROADSTEAD_UNSUPPORTED_CTL ?= $$(tests/tools/released.sh 2e0c941)
@@ -89,10 +90,9 @@ test-long:
 	PROPTEST_CASES=1024 $(long) -E 'package(roadstead-core) & test(/^properties::/)' || status=$$?; \
 	exit $$status
 
-# Random work and random faults on eight hosts: docs/design/0037-fault-test.md. SEED and MINUTES choose the schedule, CTL tests another
-# binary, and SOAK=1 restarts no role and checks for leaks. Every third seed starts with an upgrade from the last release,
-# and the next one runs on full hosts.
-# POSTGRES=1 runs the PostgreSQL recipe as the only work.
+# Runs a random workload with random faults on eight hosts. See docs/design/0037-fault-test.md.
+# SEED and MINUTES choose the schedule. Every third seed starts with an upgrade from the last release, and the seed after it runs on
+# full hosts. CTL tests another binary. SOAK=1 restarts no role and checks for leaks. POSTGRES=1 runs only the PostgreSQL recipe.
 test-faults:
 	@tests/tools/preflight.sh $@
 	tests/setup.sh build run test extended $(if $(POSTGRES),long)
@@ -100,8 +100,8 @@ test-faults:
 	$(if $(CTL),,released="$(ROADSTEAD_RELEASED_CTL)" &&) ROADSTEAD_CTL="$(abspath $(or $(CTL),$(binaries)/ctl))" ROADSTEAD_RELEASED_CTL="$${released-}" \
 	    $(cargo) nextest run --workspace --locked --profile long --test faults --run-ignored only --no-capture
 
-# Rollouts of real applications, with failures counted at their clients: tests/e2e/applications. TEST, WAYS and SCENARIOS select a part,
-# and CTL tests another binary.
+# Rolls out the real applications in tests/e2e/applications, and counts failures at their clients. TEST, WAYS and SCENARIOS select a
+# subset, and CTL tests another binary.
 test-applications:
 	@tests/tools/preflight.sh $@
 	tests/setup.sh build run test extended applications
@@ -109,13 +109,13 @@ test-applications:
 	ROADSTEAD_CTL="$(abspath $(or $(CTL),$(binaries)/ctl))" $(cargo) nextest run --workspace --locked --profile long --test applications \
 	    --run-ignored only --test-threads $$((3 * $$(nproc))) --success-output immediate $(TEST)
 
-# `ctl cluster bootstrap`, `ctl host add` and address changes, on four Debian 13 hosts with sshd.
+# Tests `ctl cluster bootstrap`, `ctl host add` and address changes on four Debian 13 hosts with sshd.
 test-bootstrap:
 	tests/setup.sh build run test extended
 	$(MAKE) build client
 	ROADSTEAD_CLIENT="$(CURDIR)/target/client/$(machine)/debug/ctl" tests/systemd/run.sh "$(binaries)" --suite trixie --scenario bootstrap
 
-# `cargo install --git`, and then the users' workflow with the client that it has installed. FLAGS=--debug is quicker.
+# Runs `cargo install --git`, and then tests the users' workflow with the installed client. FLAGS=--debug is quicker.
 test-install:
 	tests/setup.sh build run test extended release
 	tests/package/cargo-install.sh $(FLAGS)
@@ -123,7 +123,7 @@ test-install:
 	ROADSTEAD_CLIENT="$(CURDIR)/target/install/client/bin/ctl" ROADSTEAD_CTL="$(binaries)/ctl" \
 	    $(long) --test e2e --run-ignored all the_workflow_for_users
 
-# A .deb, an .rpm and a tarball in target/packages, of optimised binaries.
+# Builds a .deb, an .rpm and a tarball of optimised binaries in target/packages.
 host-ctl := "$(or $(HOST_CTL),target/$(native)-unknown-linux-gnu/debug/ctl)"
 package:
 	tests/setup.sh build package
@@ -135,18 +135,18 @@ endif
 	! grep --quiet ROADSTEAD_TEST_FAULTS "$(optimised)/ctl"
 	$(if $(filter-out $(native),$(ARCH)),HOST_CTL=$(host-ctl)) packaging/package.sh "$(optimised)" target/packages
 
-# A tarball of the macOS client, cross-compiled on Linux.
+# Cross-compiles the macOS client on Linux, and packs it as a tarball.
 package-macos:
 	tests/setup.sh build package macos
 	$(if $(HOST_CTL),,$(MAKE) build ARCH=$(native))
 	packaging/macos/build.sh $(ARCH) --release
 	HOST_CTL=$(host-ctl) packaging/package.sh target/$(ARCH)-apple-darwin/release target/packages
 
-# The manual as a static site, in target/docs.
+# Builds the manual as a static site in target/docs.
 docs:
 	packaging/docs/build.sh target/docs
 
-# All packages, their signatures, the repositories and the manual, in target/site. CONTRIBUTING.md lists the parameters.
+# Builds all packages, their signatures, the repositories and the manual in target/site. CONTRIBUTING.md lists the parameters.
 release: docs release-packages
 	$(MAKE) release-site
 
@@ -158,13 +158,14 @@ release-site:
 	rm -rf target/site
 	packaging/release/site.sh target/packages target/site target/docs
 
-# One test of `make test-extended` alone: the provisioning script on three hosts that run systemd.
+# Tests the provisioning script on three hosts that run systemd. `make test-extended` includes this test.
 test-systemd:
 	tests/setup.sh build run test extended
 	$(MAKE) build
 	tests/systemd/run.sh "$(binaries)"
 
-# The same on another Debian release, once with each firewall, and through a containerd upgrade. The root is cached in target/roots.
+# Runs the same test on another Debian release, once with each firewall, and includes a containerd upgrade. The root file system is
+# cached in target/roots.
 SUITE ?= trixie
 test-distribution:
 	tests/setup.sh build run test extended
@@ -172,41 +173,42 @@ test-distribution:
 	tests/systemd/run.sh "$(binaries)" --suite $(SUITE) --firewall firewalld
 	tests/systemd/run.sh "$(binaries)" --suite $(SUITE) --firewall ufw
 
-# The arm64 package in an emulated machine: `ctl dev`, and then a cluster together with this machine.
+# Tests the arm64 package in an emulated machine: first with `ctl dev`, and then in a cluster with this machine.
 test-arm64:
 	tests/setup.sh build package run test extended aarch64 emulator
 	$(MAKE) build
 	$(MAKE) build ARCH=aarch64
 	tests/arm64/run.sh "$(binaries)" target/aarch64-unknown-linux-gnu/debug
 
-# AppArmor, `ctl drill installation`, a rollout and the agent's tests in an emulated Debian 13 with cgroup v2 and crun. ONLY selects parts.
+# Tests AppArmor, `ctl drill installation`, a rollout and the agent in an emulated Debian 13 with cgroup v2 and crun. ONLY selects parts.
 test-vm:
 	tests/setup.sh build run test extended nfs
 	$(build-tests) --examples --test containerd
 	tests=$$($(build-tests) --examples --test containerd --message-format json | sed -n 's|.*"executable":"\([^"]*/containerd-[^"/]*\)".*|\1|p') && \
 	    tests/vm/run.sh "$(binaries)" "$$tests" $(ONLY)
 
-# The agent's and the end-to-end tests, except the slow ones, on containerd 2, or those whose name contains TEST.
+# Runs the agent's tests and the end-to-end tests on containerd 2, except the slow ones. TEST selects tests by name.
 test-containerd2:
 	tests/setup.sh build run test extended
 	$(build-tests) --examples --test containerd --test e2e
 	ROADSTEAD_CTL="$(binaries)/ctl" $(unoptimised) tests/tools/with-containerd2.sh cargo nextest run --locked --workspace --test containerd --test e2e \
 	    $(slots) --run-ignored all -E "($$(tests/tools/skipped.sh)) - $$(tests/tools/tests-of.sh test-long)" $(TEST)
 
-# EFS file systems on the kernel's NFS server, and volume snapshots under cgroup v2, in an emulated x86-64 machine.
+# Tests EFS file systems on the kernel's NFS server, and volume snapshots under cgroup v2, in an emulated x86-64 machine.
 test-nfs:
 	tests/setup.sh build run test extended nfs
 	$(MAKE) build
 	tests/nfs/run.sh "$(binaries)"
 
-# Leaks, a fork bomb and a full connection table under cgroup v2, in the same machine with 1 GiB.
+# Tests memory leaks, a fork bomb and a full connection table under cgroup v2, in the same emulated machine with 1 GiB of memory.
 test-full-host:
 	tests/setup.sh build run test extended nfs
 	$(MAKE) build
 	tests/nfs/run.sh "$(binaries)" full-host
 
-# Three virtual machines by `vagrant up`, as users have them: limits, kills, a rollout, a reboot, a loss, an upgrade, a restore.
-# UPGRADE=1 starts from the last release. `tests/vagrant/run.sh` says how to keep the machines and run single steps.
+# Starts three virtual machines with `vagrant up`, as a user would. It tests resource limits, killed processes, a rollout, a reboot, a
+# lost host, an upgrade and a restore. UPGRADE=1 starts from the last release.
+# tests/vagrant/run.sh explains how to keep the machines and run single steps.
 # The binaries are optimised, because unoptimised servers overload machines that run without KVM.
 test-vagrant: release-build := --optimised
 test-vagrant:
@@ -214,15 +216,15 @@ test-vagrant:
 	$(MAKE) build-optimised
 	$(if $(UPGRADE),released="$(ROADSTEAD_RELEASED_CTL)" && UPGRADE_FROM="$$(realpath "$$released")") tests/vagrant/run.sh "$(optimised)"
 
-# Every page of the console at three widths, from its tests, and the pictures of the docs.
+# Captures every page of the console at three widths by running its tests, and updates the screenshots in the docs.
 screenshots:
 	tests/setup.sh build run test extended
 	$(build-tests) --tests
 	SCREENSHOTS="$(CURDIR)/target/screenshots" ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run --workspace --locked --run-ignored all -E 'binary(=e2e) & test(/^console::/)'
 	for name in overview deployment; do cp target/screenshots/$$name-1280.png docs/guides/console/$$name.png; done
 
-# Each fuzz target whose name contains TEST, for MINUTES under libFuzzer: tests/fuzz/src/lib.rs. Then the load balancer's property
-# tests, with CASES inputs each instead of 256.
+# Runs each fuzz target whose name contains TEST under libFuzzer, for MINUTES minutes. See tests/fuzz/src/lib.rs. It also runs the load
+# balancer's property tests, with CASES inputs each instead of 256.
 CASES := 200000
 fuzzed := $(addprefix -p roadstead-,agent compose fuzz http1 lb logs scan tests wire) --lib
 fuzz:
@@ -231,14 +233,15 @@ fuzz:
 	    RUSTC_WORKSPACE_WRAPPER=$(CURDIR)/tests/fuzz/rustc.sh $(cargo) nextest run --locked $(fuzzed) --features roadstead-fuzz/libfuzzer \
 	    --profile fuzz $(slots) --run-ignored all -E '(test(fuzz_) | test(::fuzz::)) & test(/$(or $(TEST),.)/)'
 
-# A million simulated seconds of faults, in pieces of an hour. Tests unwind; unless the programs do too, everything is compiled twice.
+# Simulates a million seconds of faults, in runs of one hour. Tests always unwind on a panic, so the binaries use the same setting:
+# otherwise Cargo would compile everything twice.
 HOURS := 278
 simulate:
 	tests/setup.sh build
 	ROADSTEAD_HOURS=$(HOURS) CARGO_PROFILE_RELEASE_PANIC=unwind \
 	    cargo test --release --locked -p roadstead-tests --test simulation -- --ignored --nocapture hours_of_faults
 
-# It needs the network, so it is not part of `make check`.
+# Checks the dependencies for security advisories. This needs the network, so it is not part of `make check`.
 advisories:
 	tests/setup.sh check
 	PATH=$$PATH:$(CURDIR)/target/conda/bin cargo deny --locked check advisories
@@ -247,7 +250,7 @@ check: lint
 	$(cargo) clippy --workspace --all-targets --locked -- -D warnings
 	$(cargo) clippy -p roadstead-cli --no-default-features --locked -- -D warnings
 
-# Every check except Clippy, which needs a build. VAGRANT=no leaves out the Vagrantfile, because Ubuntu 24.04 does not package Vagrant.
+# Runs every check except Clippy, which needs a build. VAGRANT=no skips the Vagrantfile, because Ubuntu 24.04 does not package Vagrant.
 lint:
 	tests/setup.sh build check
 	cargo fmt --all --check
@@ -265,31 +268,31 @@ ifneq ($(VAGRANT),no)
 	    VAGRANT_CHECKPOINT_DISABLE=1 vagrant validate --ignore-provider
 endif
 
-# The figures of docs/benchmarks.md, or the parts in ONLY. The other bench targets measure one area in more depth.
+# Measures the figures in docs/benchmarks.md, or only the parts in ONLY. The other bench targets measure one area in more depth.
 bench:
 	tests/setup.sh build run test extended bench
 	$(MAKE) build-optimised more="--bin bench"
 	tests/bench/run.sh "$(optimised)" $(ONLY)
 
-# The parts of a server that have no peer to compare with.
+# Measures the parts of the server that have no comparable product.
 bench-server:
 	$(MAKE) bench ONLY="metrics console"
 	$(cargo-optimised) run --locked --profile dist -p roadstead-store --example day_of_metrics
 	cargo bench --locked -p roadstead-core --bench passes
 
-# The load balancer against nginx and HAProxy, on every kind of work, and the instructions of one request.
+# Compares the load balancer with nginx and HAProxy on every workload, and counts the CPU instructions of one request.
 bench-lb:
 	tests/setup.sh build run bench
 	$(MAKE) build-optimised
 	tests/bench/lb.sh "$(optimised)" all
 	tests/bench/instructions.sh "$(optimised)"
 
-# Intake, size and searches of container logs, against zstd and ripgrep. It needs 12 GB in /tmp.
+# Compares the ingestion, compression and search of container logs with zstd and ripgrep. It needs 12 GB in /tmp.
 bench-logs:
 	LOG_MEGABYTES=5000 $(MAKE) bench ONLY=logs
 
-# The links between hosts against the plain link, and with SYSTEMS=swarm against Swarm's overlay. The kernel carries them, so
-# nothing is optimised.
+# Compares the links between hosts with the plain network, and with Swarm's overlay if SYSTEMS=swarm. The kernel forwards this
+# traffic, so unoptimised binaries are enough.
 bench-network:
 	tests/setup.sh build run test extended bench
 	$(MAKE) build
@@ -297,6 +300,6 @@ bench-network:
 	RATE=10gbit tests/bench/network.sh "$(binaries)"
 	tests/bench/network.sh "$(binaries)"
 
-# Snapshots and moves of a 500 MB and a 5 GB PostgreSQL, against restic. It needs 40 GB in /tmp.
+# Compares snapshots and moves of a 500 MB and a 5 GB PostgreSQL database with restic. It needs 40 GB in /tmp.
 bench-volumes:
 	VOLUME_SCALES="33 330" $(MAKE) bench ONLY=volumes

@@ -1,7 +1,7 @@
 #!/bin/bash
-# Removes the demo, and checks that nothing is left of it on this machine.
+# Removes the demo, and checks that no process, mount or file remains.
 #
-#   demo-down.sh DIRECTORY     DIRECTORY has ctl, unless ROADSTEAD_CTL names it
+#   demo-down.sh DIRECTORY     DIRECTORY contains ctl, unless ROADSTEAD_CTL is set
 set -euo pipefail
 
 [ $# -eq 1 ] || { echo "usage: $0 DIRECTORY" >&2; exit 2; }
@@ -14,10 +14,10 @@ export PATH="$PATH:/usr/sbin:/sbin"
 if [ -e $data/agent/agent.toml ]; then
     "$ctl" dev down
 elif [ -e $data/demo ]; then
-    rm -r $data # the demo ended before `ctl dev` had begun
+    rm -r $data # The demo was interrupted before `ctl dev` started.
 fi
 
-# The brackets keep grep from finding itself.
+# The brackets stop grep from matching its own command line.
 processes="${data/r/[r]}/|/run/[${name:0:1}]${name:1}-agent"
 left=$(
     grep --files-with-matches --extended-regexp "$processes" /proc/[0-9]*/cmdline 2>/dev/null || true

@@ -1,10 +1,10 @@
 #!/bin/bash
-# The job of `make demo` and `ctl demo`: a service of four tasks goes from v1 to v2 under load, and no request is lost.
+# Runs `make demo` and `ctl demo`: updates a service of four tasks from v1 to v2 under load, and checks that no request fails.
 #
-#   demo.sh DIRECTORY     DIRECTORY has load and sample-service, and ctl unless ROADSTEAD_CTL names it
+#   demo.sh DIRECTORY     DIRECTORY contains load and sample-service, and also ctl unless ROADSTEAD_CTL is set
 #
-# Everything lives where `ctl dev` keeps it, so that `ctl` afterwards needs no flag. It can be run again, and
-# demo-down.sh removes it all.
+# The demo uses the default data directory of `ctl dev`, so later `ctl` commands need no flags. You can run it again, and
+# demo-down.sh removes it.
 set -euo pipefail
 
 [ $# -eq 1 ] || { echo "usage: $0 DIRECTORY" >&2; exit 2; }
@@ -14,7 +14,7 @@ down="make demo-down"
 [ -z "${ROADSTEAD_CTL:-}" ] || down="ctl demo down"
 data=/var/lib/roadstead-dev
 logs=$data/demo
-# The demo stays running, so its name and port must not be ones that a user's own service would take.
+# The demo keeps running, so it uses a name and a port that a user's own service is unlikely to need.
 name=roadstead-demo
 port=8780
 rate=300
@@ -23,7 +23,7 @@ say() { printf '\n\033[1m== %s\033[0m\n' "$*"; }
 fail() { printf '\ndemo: %s\n' "$*" >&2; exit 1; }
 show() { printf '$ ctl %s\n' "$*"; "$ctl" "$@"; }
 
-# await SECONDS WHAT COMMAND...: until COMMAND succeeds.
+# await SECONDS DESCRIPTION COMMAND...: retries COMMAND until it succeeds.
 await() {
     local until=$((SECONDS + $1)) what=$2
     shift 2
@@ -36,7 +36,7 @@ describe_has() {
     "$ctl" service describe $name --output json | grep -q "$1"
 }
 is_taken() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
-# The last line of what a port answers: a demo needs no HTTP client.
+# Prints the last line of a port's HTTP response, without needing an HTTP client.
 answer() {
     exec 3<>"/dev/tcp/127.0.0.1/$1"
     printf 'GET / HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n' >&3
@@ -55,7 +55,7 @@ mkdir -p $logs
 
 say "Starting ctl dev: one server, one agent with its own containerd, one load balancer"
 setsid --fork "$ctl" dev >$logs/dev.log 2>&1 </dev/null
-# Whatever else this host's ctl is used to: the demo keeps to its own control plane.
+# Use the demo's control plane, even if the user has configured another context.
 export ROADSTEAD_CONTEXT=$data/context.toml
 await 30 "the control plane" "$ctl" status
 await 30 "the container instance" sh -c "'$ctl' instance list --output json | grep -q container-instance/"
@@ -96,16 +96,16 @@ say "Rolling out v2 under $rate requests per second"
 coproc load { exec "$binaries/load" --url $url --rate $rate --until-stdin-closes --output json >$logs/load.json; }
 load_pid=$!
 load_stdin=${load[1]}
-sleep 2 # of v1 under load, before anything changes
+sleep 2 # Let v1 serve the load before the update.
 update=("$ctl" service update "$name" --image sample:v2)
 echo "\$ ctl service update $name --image sample:v2"
 if [ -t 1 ]; then
-    # script(1) keeps what the terminal shows, for the check below.
+    # script(1) records the terminal output for the check below.
     script --quiet --return --flush --command "${update[*]@Q}" $logs/rollout.log || fail "the rollout failed"
 else
     "${update[@]}" | tee $logs/rollout.log || fail "the rollout failed"
 fi
-sleep 2 # of v2 under load, after everything has changed
+sleep 2 # Let v2 serve the load after the update.
 exec {load_stdin}>&-
 lost=0
 wait $load_pid || lost=$?

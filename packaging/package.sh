@@ -1,10 +1,10 @@
 #!/bin/bash
-# Makes the packages by which hosts get Roadstead without a checkout: a .deb, an .rpm and a tarball.
+# Builds the .deb, the .rpm and the tarball.
 #
-#   packaging/package.sh DIRECTORY OUTPUT     DIRECTORY: has ctl, load and sample-service; OUTPUT: gets the packages
+#   packaging/package.sh DIRECTORY OUTPUT     DIRECTORY contains ctl, load and sample-service. The packages are written to OUTPUT.
 #
-# All have bin/ctl with its manual pages and completions, and in lib/roadstead the provisioning script with its units, and
-# what `ctl demo` needs. Nothing starts by itself: provision.sh makes a host run roles.
+# Each package contains bin/ctl with its manual pages and completions. lib/roadstead contains the provisioning script, the systemd
+# units and the files of `ctl demo`. Installing a package starts nothing: provision.sh sets up the roles.
 #
 # The packages have the architecture of the binaries. For another architecture than this machine's, set HOST_CTL to a native build of
 # the same commit, which generates the manual pages and completions. A macOS client gets only a tarball. With RELEASE set, the version
@@ -50,7 +50,7 @@ machine=$(machine_of "$binaries/ctl")
 target=$machine-unknown-linux-gnu
 [[ $machine != macos-* ]] || target=${machine#macos-}-apple-darwin
 version=$("$host_ctl" --version | cut -d' ' -f2) || fail "$host_ctl does not run here: set HOST_CTL to a native build of ctl"
-# A package replaces another one only if its version is newer: between releases the commit's time makes it so.
+# A package manager upgrades only to a higher version, so builds between releases add the commit's time to theirs.
 built=$(git log -1 --format=%cd --date=format:%Y%m%d%H%M 2>/dev/null || true)
 [ -n "${RELEASE-}" ] || version=$version${built:++$built}
 # For packaging/release/site.sh, which must sign with the key that the binaries trust.
@@ -103,7 +103,7 @@ Description: Amazon ECS on hosts of your own
  containerd, and a load balancer that shifts traffic. "ctl demo" shows a rollout, "roadstead-provision" makes this host
  run roles as units of systemd.
 TEXT
-# Roles that run need the binary: whoever removes it removes them first.
+# Installed roles need the binary, so the user must remove them before the package.
 cat >"$deb/DEBIAN/prerm" <<'SHELL'
 #!/bin/sh
 if [ "$1" = remove ] && ls /etc/systemd/system/roadstead-*.service >/dev/null 2>&1; then

@@ -1,9 +1,9 @@
 #!/bin/bash
-# Makes this host, which runs systemd, a host of Roadstead: packages, binary, users, units, and the roles asked for.
-# `provision.sh --help` says how, docs/reference/hosts.md what stands where and why. Vagrantfile uses this very script.
+# Provisions a systemd host for Roadstead: installs the packages, the binary, the users and the units, and starts the requested roles.
+# See `provision.sh --help` for the usage, and docs/reference/hosts.md for the resulting layout. The Vagrantfile runs this script too.
 #
-# It looks at what is there and changes only what is missing or old, so it can be run again at any time: to finish what
-# was interrupted, to add a role, to upgrade.
+# The script changes only the parts that are missing or outdated. Run it again to finish an interrupted run, to add a role,
+# or to upgrade.
 set -euo pipefail
 
 usage() {
@@ -46,7 +46,7 @@ Exit codes:
 TEXT
 }
 
-# A package has `ctl` and this script under one prefix, and upgrades both; otherwise --binary brings `ctl`.
+# A package installs and upgrades `ctl` and this script under one prefix. Without a package, --binary supplies `ctl`.
 own_folder=$(dirname "$(readlink -f "$0")")
 binary=/usr/local/bin/ctl packaged=''
 if [[ $own_folder == */lib/roadstead ]]; then
@@ -62,7 +62,7 @@ readonly settings=/etc/roadstead
 readonly data=/var/lib/roadstead
 readonly logs=/var/log/roadstead
 readonly socket=$data/server/server.sock
-# Exists from the creation of a control plane until it has its default cluster.
+# This marker exists from the creation of a control plane until its default cluster has been created.
 readonly needs_cluster=$data/needs-default-cluster
 readonly units=/etc/systemd/system
 readonly policy=/usr/sbin/policy-rc.d
@@ -84,7 +84,7 @@ wrong() {
     exit 64
 }
 
-# ---- what is asked for --------------------------------------------------------------------------------------------
+# ---- arguments -----------------------------------------------------------------------------------------------------
 
 new_binary='' address='' first='' account='' server='' servers='' cluster='' timeout_seconds=120 remove='' with_volumes=''
 declare -A token=() asked=()
@@ -139,7 +139,7 @@ take() {
     esac
 }
 
-# All that can be known to be wrong is found here, before anything changes.
+# Validate as much as possible here, before changing anything.
 check_arguments() {
     local role
     [ ${#asked[@]} -gt 0 ] || wrong "specify at least one role: server, agent, lb"
@@ -202,7 +202,7 @@ check_cluster() {
         wrong "--cluster: $file selects the cluster ${current:-default}; remove the agent first, or omit --cluster"
 }
 
-# A new role needs a way into the control plane.
+# A new role needs a server's address and a token, unless it is the first server or shares a host with a server.
 check_way_in() {
     case $1 in
         server)
@@ -220,7 +220,7 @@ check_way_in() {
     esac
 }
 
-# The address stands in the agent's settings and in the server's membership; a second word on it would be ignored.
+# The agent's settings and the server's membership store the address. Reject a different --address, which would have no effect.
 check_address() {
     local file=$settings/agent.toml
     if [ -n "$address" ] && [ -n "${asked[agent]-}" ] && ! [[ $(agent_address) =~ ^[0-9.]+$|: ]]; then
@@ -232,45 +232,45 @@ check_address() {
     fi
 }
 
-# ---- names --------------------------------------------------------------------------------------------------------
+# ---- names ---------------------------------------------------------------------------------------------------------
 
-# The role's name after `ctl`.
+# The role's subcommand of `ctl`.
 part_of() { if [ "$1" = server ]; then echo controlplane; else echo "$1"; fi; }
 unit_of() { echo "roadstead-$(part_of "$1")"; }
 # The role's name in a certificate.
 certified() { if [ "$1" = lb ]; then echo load-balancer; else echo "$1"; fi; }
-# An agent is root: it makes namespaces and mounts.
+# The agent runs as root, because it creates namespaces and mounts.
 user_of() { if [ "$1" = agent ]; then echo root; else echo "roadstead-$1"; fi; }
 
 has_joined() { [ -e "$data/$1/joined.toml" ]; }
 is_first() { grep -qx 'first = true' $data/server/joined.toml; }
 main_pid() { systemctl show --property MainPID --value "$(unit_of "$1")"; }
 is_running() { systemctl is-active --quiet "$(unit_of "$1")"; }
-# Files replaced under a running process keep its inode: that tells a process that runs what is installed.
-# One that `ctl upgrade` has given a program is current until another one is installed.
+# Checks whether a role runs the installed binary. A process keeps the inode of a replaced file, so this compares inodes.
+# A binary from `ctl upgrade` also counts as current, until a different binary is installed.
 is_current() {
     [ "/proc/$(main_pid "$1")/exe" -ef "$binary" ] ||
         { [[ $(readlink "/proc/$(main_pid "$1")/exe") == "$data/$1"/program/* ]] &&
             [ "$(stat --format '%s %Y' "$binary")" = "$(<"$data/$1/program/installed")" ]; }
 }
-# Handles SIGUSR2: hands over to a successor, where another program would end.
+# Checks whether the process handles SIGUSR2, which starts a handover. The signal would kill a process that does not.
 hands_over() {
     local caught
     caught=$(sed -n 's/^SigCgt:[[:space:]]*//p' "/proc/$(main_pid "$1")/status" 2>/dev/null)
     [ -n "$caught" ] && (((0x$caught >> 11) & 1))
 }
-# As the role's user. Its working directory must be one that this user may enter.
+# Runs a command as a role's user, in a working directory that the user can access.
 as_user() {
     local user=$1
     shift
     (cd / && exec setpriv --reuid "$user" --regid "$user" --clear-groups --inh-caps=-all -- "$@")
 }
-# As this host's operator, whatever root's environment says.
+# Runs `ctl` against this host's server with full access, ignoring root's context and environment.
 operator() {
     env --unset ROADSTEAD_CLUSTER --unset ROADSTEAD_CONTEXT ROADSTEAD_ENDPOINT="unix:$socket" timeout 20 "$binary" "$@"
 }
 
-# ---- packages -----------------------------------------------------------------------------------------------------
+# ---- packages ------------------------------------------------------------------------------------------------------
 
 has_trust_store() { [ -s /etc/ssl/certs/ca-certificates.crt ] || [ -s /etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem ]; }
 
@@ -344,9 +344,9 @@ install_packages() {
     command -v unpigz >/dev/null || install_optional pigz "containerd will unpack images more slowly"
 }
 
-# ---- files --------------------------------------------------------------------------------------------------------
+# ---- files ---------------------------------------------------------------------------------------------------------
 
-# put FILE MODE: what comes on standard input becomes FILE, at once or not at all; says whether that changed it.
+# put FILE MODE: atomically replaces FILE with standard input. Returns 1 if the content was already the same.
 put() {
     local file=$1 mode=$2 new
     new=$(mktemp "$file.XXXXXX")
@@ -373,7 +373,7 @@ install_binary() {
         fail "$new_binary does not run on this host; was it built for another architecture?"
     }
     sync "$new"
-    # A rename: whoever starts it, a container's log writer for one, finds the old one or the new one.
+    # Rename, so that a process that starts meanwhile, such as a container's log writer, gets a complete binary.
     mv -f "$new" "$binary"
     ! command -v restorecon >/dev/null || restorecon "$binary" 9>&-
     changed "installed $version as $binary"
@@ -404,7 +404,7 @@ kept_digest() {
     [ ! -e "$file" ] || sed -n 's/^kept = "\([0-9a-f]*\)"$/\1/p' "$file"
 }
 
-# `ctl upgrade` leaves the installed binary alone, so a new role takes the agent's. Only root can write that one.
+# `ctl upgrade` does not replace the installed binary, so a new role copies the agent's upgraded one, which only root can write.
 inherit_upgrade() {
     local role=$1 digest from=$data/agent/program to=$data/$1/program
     [ ! -e "$to" ] && [ -e "$from/installed" ] && ! systemctl is-active --quiet "$(unit_of "$role")" || return 0
@@ -422,7 +422,7 @@ inherit_upgrade() {
     changed "$role runs the agent's upgraded binary"
 }
 
-# Settings are written once, and are the operator's from then on.
+# Each settings file is written once. Later runs keep the operator's changes.
 write_settings() {
     local role=$1 part file reach
     part=$(part_of "$role")
@@ -475,7 +475,7 @@ install_unit() {
     fi
 }
 
-# `ctl` without flags goes where root's context file says; on a host with a server that is this server.
+# On a host with a server, point root's context at that server, so that `ctl` needs no flags.
 write_context() {
     local file=/root/.config/roadstead/context.toml
     [ ! -e $file ] || return 0
@@ -483,7 +483,7 @@ write_context() {
     changed "wrote $file: root's ctl now connects to this host's server"
 }
 
-# ---- joining ------------------------------------------------------------------------------------------------------
+# ---- joining -------------------------------------------------------------------------------------------------------
 
 join_control_plane() {
     local role=$1 command kept
@@ -504,7 +504,7 @@ join_control_plane() {
     if [ -n "${token[$role]-}" ]; then
         command+=(--server "https://$(with_port "$server")")
         say "$role: joining through $server"
-        # Opened by root: the role's user need not be able to read the file.
+        # Root opens the file, because the role's user may not be able to read it.
         if [ "${token[$role]}" = - ]; then
             as_user "$(user_of "$role")" "${command[@]}"
         else
@@ -521,7 +521,7 @@ join_control_plane() {
     changed "$role has joined"
 }
 
-# The address without a port, which only a server has.
+# The address without its port. Only a server's address has a port.
 agent_address() { if [[ $address =~ ^([^:]+):[0-9]+$ ]]; then echo "${BASH_REMATCH[1]}"; else echo "$address"; fi; }
 endpoints() {
     local one list='' all
@@ -534,20 +534,20 @@ endpoints() {
 with_port() { if [[ $1 =~ :[0-9]+$ ]]; then echo "$1"; else echo "$1:7443"; fi; }
 own_endpoint() { sed -n 's/^endpoint = "\(.*\)"$/\1/p' $data/server/joined.toml; }
 
-# ---- health -------------------------------------------------------------------------------------------------------
+# ---- health --------------------------------------------------------------------------------------------------------
 
-# The role has done, since its process started, what shows that it is of use.
+# Checks that a role runs the current binary, and has become ready since its process started.
 is_well() {
     is_running "$1" && is_current "$1" || return 1
     case $1 in
-        # What it lists it has confirmed with a quorum and applied itself: it follows, and the next server may be touched.
+        # A successful read shows that the server has a quorum and has applied the log. It is then safe to restart the next server.
         server)
             operator status --output json 2>/dev/null | is_voter "$(own_endpoint)" &&
                 operator cluster list >/dev/null 2>&1
             ;;
         agent) has_said agent 'first set of tasks' ;;
-        # One that it has on its disk is in force at once, or with its predecessor's listeners; received says that it hears
-        # the control plane too.
+        # The load balancer can serve a stored routing table immediately, or on its predecessor's listeners. The "received"
+        # line shows that it also reaches the control plane.
         lb)
             has_said lb 'routing table received' &&
                 { has_said lb 'routing table in force' || has_said lb 'serving the last known good routing table'; }
@@ -555,8 +555,8 @@ is_well() {
     esac
 }
 
-# has_said ROLE TEXT: in the journal, since its process was started: a load balancer's may be a successor. A journal that
-# does not go back so far cannot tell, and a role that has run for so long is not on trial.
+# has_said ROLE TEXT: searches the journal of the role's current process, which for a load balancer may be a successor. It also
+# succeeds if the journal no longer goes back to the unit's start, because the role has then been running for a long time.
 has_said() {
     local unit invocation journal
     unit=$(unit_of "$1")
@@ -566,7 +566,7 @@ has_said() {
         [ -z "$("${journal[@]}" "INVOCATION_ID=$invocation" "UNIT=$unit.service" --lines 1 2>/dev/null)" ]
 }
 
-# is_voter ENDPOINT: says the JSON of `ctl status` on standard input, which has one key a line.
+# is_voter ENDPOINT: reads the JSON of `ctl status` from standard input, with one key on each line.
 is_voter() {
     awk -v mine="\"endpoint\": \"$1\"" '
         /{/ { here = voter = 0 }
@@ -578,7 +578,8 @@ is_voter() {
 
 restarts_of() { systemctl show --property NRestarts --value "$1"; }
 
-# systemd restarts a role for ever, so one that cannot start, as with a damaged data directory, never counts as failed.
+# systemd restarts a role indefinitely, so a unit that cannot start (with a damaged data directory, for example) is never marked
+# as failed. Count its restarts too.
 await_well() {
     local role=$1 started=$SECONDS reported=$SECONDS unit restarts problem=''
     unit=$(unit_of "$role")
@@ -623,21 +624,21 @@ bring_up() {
     if [ -n "$why" ]; then
         say "$role: $why"
         systemctl reset-failed "$unit" 2>/dev/null || true
-        systemctl $order "$unit" || true # what came of it is seen next
+        systemctl $order "$unit" || true # The health check below reports a failure.
     fi
     await_well "$role"
     [ -z "$why" ] || changed "$role is healthy"
 }
 
-# The cluster that agents are in unless their settings say otherwise. It has been there since the first start or was
-# deleted by somebody: only the run that makes the control plane makes it.
+# Creates the cluster that agents join by default. Only the run that creates the control plane does so, because an operator may
+# have deleted the cluster since.
 make_default_cluster() {
     operator cluster create default >/dev/null
     rm $needs_cluster
     changed "created cluster default"
 }
 
-# ---- removal ------------------------------------------------------------------------------------------------------
+# ---- removal -------------------------------------------------------------------------------------------------------
 
 remove_role() {
     local role=$1 unit user
@@ -650,7 +651,7 @@ remove_role() {
     fi
     if [ "$role" = agent ] && [ -e $data/agent/agent.toml ]; then
         say "agent: stopping its containers and its containerd"
-        # It refuses while there are volumes, unless it may delete them; nothing is deleted then.
+        # If the agent has volumes, this fails and deletes nothing, unless the operator has allowed deleting them.
         $binary agent delete --data-dir $data/agent $with_volumes
     fi
     if [ -e "$data/$role" ]; then
@@ -658,7 +659,7 @@ remove_role() {
         changed "deleted $data/$role"
     fi
     [ "$role" != server ] || rm -f $needs_cluster
-    # Only the unit of the load balancer makes it.
+    # Only the load balancer's unit creates this directory.
     if [ "$role" = lb ] && [ -e $logs ]; then
         rm -rf $logs
         changed "deleted $logs"
@@ -671,7 +672,7 @@ remove_role() {
     fi
 }
 
-# A `ctl` from before the package comes first in PATH, and would stay as old as it is.
+# A `ctl` that was installed before the package would come first in PATH, and would never be upgraded.
 remove_old_binary() {
     local old=/usr/local/bin/ctl
     if [ -n "$packaged" ] && [ "$binary" != $old ] && [ -e $old ] && ! grep -qs $old $units/roadstead-*.service; then
@@ -694,7 +695,7 @@ remove_rest() {
     }
 }
 
-# ---- the run ------------------------------------------------------------------------------------------------------
+# ---- main ----------------------------------------------------------------------------------------------------------
 
 provision() {
     local role

@@ -6,7 +6,7 @@ set -euo pipefail
 
 ROADSTEAD_RELEASE_KEY=$(public_key)
 export ROADSTEAD_RELEASE_KEY ROADSTEAD_DOWNLOAD_URL=$DOWNLOAD_URL RELEASE=yes
-# Fail now, not after the builds.
+# Check the signing key before the builds, to fail early.
 [ -z "${SIGNING_KEY-}" ] || check_gpg_key
 cd "$(dirname "$0")/../.."
 [ "$(uname -sm)" = "Linux x86_64" ] || fail "build a release on Linux on x86-64"
