@@ -99,9 +99,9 @@ Depends: containerd | containerd.io, nftables, ca-certificates
 Recommends: crun (>= 1.21), pigz
 Suggests: wireguard-tools, wireguard-go
 Description: Amazon ECS on hosts of your own
- One static binary, ctl, with three roles: a control plane that agrees by raft, an agent that runs containers through
- containerd, and a load balancer that shifts traffic. "ctl demo" shows a rollout, "roadstead-provision" makes this host
- run roles as units of systemd.
+ One static binary, ctl, with three roles: a control plane replicated with raft, an agent that runs containers through
+ containerd, and a load balancer. Run "ctl demo" to watch a rollout, or "roadstead-provision" to install roles on this
+ host as systemd units.
 TEXT
 # Installed roles need the binary, so the user must remove them before the package.
 cat >"$deb/DEBIAN/prerm" <<'SHELL'
