@@ -66,7 +66,7 @@ impl Site {
             .current_dir(&self.directory)
             .env(
                 "PYTHONPATH",
-                format!("{own}/cluster_registry:{own}/aws_clients"),
+                format!("{own}/../python:{own}/cluster_registry:{own}/aws_clients"),
             )
             .env(
                 "PATH",

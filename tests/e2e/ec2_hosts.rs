@@ -29,7 +29,10 @@ fn run(module: &str, call: &str) -> anyhow::Result<()> {
         }))
         .env("PATH", path)
         .env("HOME", directory.path())
-        .env("PYTHONPATH", format!("{TESTS}/e2e/ec2_hosts"))
+        .env(
+            "PYTHONPATH",
+            format!("{TESTS}/python:{TESTS}/e2e/ec2_hosts"),
+        )
         .env("AWS_EC2_METADATA_DISABLED", "true")
         .status()?;
     ensure!(status.success(), "{module}.{call}: {status}");

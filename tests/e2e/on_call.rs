@@ -7,9 +7,7 @@ const TESTS: &str = env!("CARGO_MANIFEST_DIR");
 async fn run(script: &str) -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     cluster.import_archive(&debian::archive("python")?)?;
-    let variables = format!(
-        "PYTHONPATH={TESTS}/e2e/aws_clients PATH=$PATH:/usr/sbin:{TESTS}/../target/conda/bin"
-    );
+    let variables = format!("PATH=$PATH:/usr/sbin:{TESTS}/../target/conda/bin");
     let command = format!(
         "{variables} {TESTS}/../target/python/bin/python -B {TESTS}/e2e/on_call/{script}.py"
     );

@@ -3,7 +3,8 @@
 import json
 
 from guest import WAIT, ctl, ecs, launch, on_guest, shell, start, stop
-from live import client, eventually
+from testkit import eventually_contains
+from testkit.aws import client
 
 efs = client("efs")
 SUBNET = client("ec2").describe_subnets()["Subnets"][0]["SubnetId"]
@@ -32,7 +33,7 @@ def assert_read_only(task):
 
 
 def wait_until_unmounted():
-    eventually(lambda: on_guest("echo left: [$(grep roadstead-efs /proc/mounts; ls /run/roadstead-efs)]"), "left: []")
+    eventually_contains(lambda: on_guest("echo left: [$(grep roadstead-efs /proc/mounts; ls /run/roadstead-efs)]"), "left: []")
 
 
 print("two tasks share files")

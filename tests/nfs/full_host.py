@@ -3,20 +3,15 @@
 import json
 import os
 import re
-import time
 from pathlib import Path
 
 from guest import WAIT, ctl, ecs, on_guest, output, shell, stop
+from testkit import eventually
 
 INSTANCE = ecs.list_container_instances()["containerInstanceArns"][0]
 GROUP = "/sys/fs/cgroup/roadstead"
-
-
-def eventually(condition):
-    deadline = time.monotonic() + 240
-    while not condition():
-        assert time.monotonic() < deadline, "timed out"
-        time.sleep(0.5)
+# The guest is emulated, and the tasks overload it.
+SLOW_POLLING = {"seconds": 240, "interval": 0.5}
 
 
 def host():
@@ -36,7 +31,7 @@ def start(script, reserved=16, **size):
     command = ["sh", "-c", f"trap : USR1; trap exit TERM; sleep 900 & wait; {script}"]
     container = {"name": "main", "image": "shell:v1", "memoryReservation": reserved, "command": command, "stopTimeout": 2}
     ecs.register_task_definition(family="shell", containerDefinitions=[container], **size)
-    eventually(lambda: host()["healthStatus"]["overallStatus"] == "OK")
+    eventually(lambda: host()["healthStatus"]["overallStatus"] == "OK", **SLOW_POLLING)
     task = ecs.run_task(taskDefinition="shell")["tasks"][0]["taskArn"]
     ecs.get_waiter("tasks_running").wait(tasks=[task], WaiterConfig=WAIT)
     return task
@@ -57,7 +52,7 @@ def allocate(mib):
 
 
 def ends(task, cause):
-    eventually(lambda: describe(task)["lastStatus"] == "STOPPED")
+    eventually(lambda: describe(task)["lastStatus"] == "STOPPED", **SLOW_POLLING)
     reason = f"{describe(task)['stoppedReason']}: {describe(task)['containers'][0].get('reason')}"
     print(reason)
     assert re.search(cause, reason)
@@ -75,7 +70,7 @@ assert offered == total - total // 4, (offered, total)
 
 print("A container sees its task's limits, and a kill at its own limit does not blame the host")
 database = trigger(start(allocate(400), reserved=450))
-eventually(database_is_whole)
+eventually(database_is_whole, **SLOW_POLLING)
 assert number(f"{GROUP}/memory.max") == offered << 20
 limited = start("dd if=/dev/zero of=/dev/null bs=100M count=1", cpu="512", memory="64")
 assert shell(limited, "cat /sys/fs/cgroup/memory.max /sys/fs/cgroup/cpu.max").split() == [str(64 << 20), "50000", "100000"]
@@ -95,10 +90,10 @@ print("The kernel ends a leak that is smaller than the database, while the agent
 leak = start("dd if=/dev/zero of=/dev/null bs=380M count=1")
 processes = f"{GROUP}/{leak[-32:]}/*/cgroup.procs"
 on_guest(f"kill -STOP $(cat /run/agent.pid); kill -USR1 $(sort -n {processes})")
-eventually(lambda: not on_guest(f"cat {processes}"))
+eventually(lambda: not on_guest(f"cat {processes}"), **SLOW_POLLING)
 on_guest("kill -CONT $(cat /run/agent.pid)")
 ends(leak, "because the host ran out of memory")
-eventually(lambda: has_problem("Its memory is nearly used up"))
+eventually(lambda: has_problem("Its memory is nearly used up"), **SLOW_POLLING)
 
 print("A fork bomb")
 ends(trigger(start("bomb() { while :; do (sleep 900 &); done; }; bomb & bomb & sleep 900")), "Evicted: the host ran out of processes")
@@ -107,7 +102,7 @@ print("A full connection table")
 flood = start("for i in $(seq 150); do sleep 900 | nc 10.77.9.2 111 & done; wait", reserved=200)
 on_guest("sysctl -w net.netfilter.nf_conntrack_max=100")
 trigger(flood)
-eventually(lambda: has_problem("connection tracking table"))
-eventually(lambda: "the task that filled it" in Path(os.environ["GUEST_SSH_CONFIG"]).with_name("guest-agent.log").read_text())
+eventually(lambda: has_problem("connection tracking table"), **SLOW_POLLING)
+eventually(lambda: "the task that filled it" in Path(os.environ["GUEST_SSH_CONFIG"]).with_name("guest-agent.log").read_text(), **SLOW_POLLING)
 output("ssh", "-F", os.environ["GUEST_SSH_CONFIG"], "-o", "ControlPath=none", "guest", "true")
 assert host()["agentConnected"] and database_is_whole()

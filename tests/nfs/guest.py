@@ -3,7 +3,7 @@
 import os
 import subprocess
 
-from live import client
+from testkit.aws import client
 
 ecs = client("ecs")
 WAIT = {"Delay": 1, "MaxAttempts": 120}

@@ -32,7 +32,7 @@ mkdir "$work"
 trap '[ $? = 0 ] || tail --lines 30 "$work"/*.log' EXIT
 unset ROADSTEAD_ENDPOINT ROADSTEAD_CLUSTER ROADSTEAD_CONFIG
 export PATH=$binaries:$PATH ROADSTEAD_CONTEXT=$work/context.toml GUEST_SSH_CONFIG=$work/ssh_config
-scenario() { PYTHONPATH=tests/e2e/aws_clients target/python/bin/python -Bu "tests/nfs/$1.py"; }
+scenario() { target/python/bin/python -Bu "tests/nfs/$1.py"; }
 has_hosts() { [ "$(ctl instance list | grep -Ec ' ACTIVE +yes ')" = "$1" ]; }
 
 say "The guest boots and joins"

@@ -46,7 +46,7 @@ pub async fn prepare(
         .env(
             "PYTHONPATH",
             format!(
-                "{0}/e2e/projects:{0}/e2e/volume_snapshots",
+                "{0}/python:{0}/e2e/projects:{0}/e2e/volume_snapshots",
                 env!("CARGO_MANIFEST_DIR")
             ),
         )

@@ -75,8 +75,12 @@ for shared in /etc/docker/certs.d /run/containers /var/lib/roadstead-projects; d
 done
 
 # Tests use the boto3 and the AWS CLI that tests/setup.sh pins, because Debian 12's are too old.
-target=$(realpath "$(dirname "$(realpath "$0")")/../..")/target
+repository=$(realpath "$(dirname "$(realpath "$0")")/../..")
+target=$repository/target
 PATH=$target/python/bin:$PATH
+
+# The Python tests import `testkit` from here.
+export PYTHONPATH=$repository/tests/python${PYTHONPATH:+:$PYTHONPATH}
 
 # tests/setup.sh installs it here if the distribution's is too old.
 crun=$target/conda/bin/crun

@@ -4,9 +4,10 @@ The bad release lacks index.html, so nginx responds to / with 403, and to the ap
 """
 
 from cluster import REPOSITORY
-from harness import ROOT, run
+from harness import ROOT
 from suite import images, runner
 from suite.application import BAD, FOLDER, VERSIONS, Application, Client, Program
+from testkit import run
 
 VITE = REPOSITORY / "target/javascript/node_modules/.bin/vite"
 

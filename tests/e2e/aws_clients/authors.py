@@ -1,20 +1,12 @@
 """What a restricted user sets up has no more rights than that user, and the operator is told about it."""
 
 import json
-import subprocess
 
-from live import client, eventually, rejected
+from testkit import contains, ctl, eventually_contains
+from testkit.aws import client, rejected
 
 ecs, iam, secrets = map(client, ["ecs", "iam", "secretsmanager"])
 CLUSTER = ecs.list_clusters()["clusterArns"][0]
-
-
-def ctl(command, *expected, code=0):
-    words = ["ctl", *command.split()]
-    done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=60, check=False)
-    assert done.returncode == code, f"ctl {command} exited with {done.returncode}: {done.stdout}"
-    assert all(text in done.stdout for text in expected), f"ctl {command} printed {done.stdout}, not {expected}"
-    return done.stdout
 
 
 def policy(*statements):
@@ -30,7 +22,7 @@ def start(family, **request):
 
 
 def wait(task, status):
-    eventually(lambda: ecs.describe_tasks(tasks=[task])["tasks"][0]["lastStatus"], status)
+    eventually_contains(lambda: ecs.describe_tasks(tasks=[task])["tasks"][0]["lastStatus"], status)
     return ecs.describe_tasks(tasks=[task])["tasks"][0]
 
 
@@ -53,13 +45,13 @@ def a_rule_runs_as_its_author():
     her_events.put_targets(Rule="nightly", Targets=[{"Id": "1", "Arn": CLUSTER, "EcsParameters": {"TaskDefinitionArn": "job"}}])
     name = json.loads(ctl("schedule list -o json"))["schedules"][0]["name"]
     ecs.register_task_definition(volumes=[{"name": "etc", "host": {"sourcePath": "/etc"}}], **definition("job"))
-    ctl(f"schedule run {name}", "its author alice may not run it", "roadstead:UseHost", code=1)
-    ctl("status", "its author alice may not run it")
-    ctl("operator delete alice", f"schedule default/{name}", "ctl operator take-over alice")
-    ctl("operator take-over alice", f"schedule default/{name}")
+    contains(ctl(f"schedule run {name}", code=1), "its author alice may not run it", "roadstead:UseHost")
+    contains(ctl("status"), "its author alice may not run it")
+    contains(ctl("operator delete alice"), f"schedule default/{name}", "ctl operator take-over alice")
+    contains(ctl("operator take-over alice"), f"schedule default/{name}")
     assert "its author" not in ctl("status")
     ctl(f"schedule run {name}")
-    ctl("audit --action RunSchedule", "task-definition/job:2")
+    contains(ctl("audit --action RunSchedule"), "task-definition/job:2")
 
 
 def a_denial_of_the_execution_role_stops_the_task():
@@ -77,7 +69,7 @@ def a_shell_needs_enable_execute_command():
     closed, opened = start("job:1"), start("job:1", enableExecuteCommand=True)
     for task in closed, opened:
         wait(task, "RUNNING")
-    ctl(f"exec {closed} -- /sample-service --help", "execute command was not enabled", code=1)
+    contains(ctl(f"exec {closed} -- /sample-service --help", code=1), "execute command was not enabled")
     ctl(f"exec {opened} -- /sample-service --help")
 
 

@@ -3,7 +3,8 @@
 import json
 
 from answers import watch
-from live import client, eventually, rejected, run
+from testkit import eventually_contains, try_output
+from testkit.aws import client, rejected
 
 ecs, elb, iam, code_deploy = client("ecs"), client("elbv2"), client("iam"), watch(client("codedeploy"))
 GROUP = {"applicationName": "shop", "deploymentGroupName": "web"}
@@ -29,7 +30,7 @@ def deploy(definition, caller=code_deploy, more=""):
 
 
 def wait_for(deployment, status):
-    eventually(lambda: code_deploy.get_deployment(deploymentId=deployment)["deploymentInfo"]["status"], status)
+    eventually_contains(lambda: code_deploy.get_deployment(deploymentId=deployment)["deploymentInfo"]["status"], status)
 
 
 def route(port, group):
@@ -62,16 +63,16 @@ settings = {
 code_deploy.create_application(applicationName="shop", computePlatform="ECS")
 code_deploy.create_deployment_group(**GROUP, **settings)
 assert code_deploy.get_deployment_group(**GROUP)["deploymentGroupInfo"]["loadBalancerInfo"] == settings["loadBalancerInfo"]
-eventually("ctl service describe web -o json", "COMPLETED")
+eventually_contains("ctl service describe web -o json", "COMPLETED")
 
 deployment = deploy(v2)
 wait_for(deployment, "Ready")
-eventually(TEST, "v2 ")
-assert run(PRODUCTION).startswith("v1 ")
+eventually_contains(TEST, "v2 ")
+assert try_output(PRODUCTION).startswith("v1 ")
 rejected(deploy, deployment, definition=v1)
 code_deploy.continue_deployment(deploymentId=deployment)
 wait_for(deployment, "Succeeded")
-assert run(PRODUCTION).startswith("v2 ")
+assert try_output(PRODUCTION).startswith("v2 ")
 
 # Terraform would try to remove any settings that the deployment has added.
 [service] = ecs.describe_services(services=["web"])["services"]
@@ -82,10 +83,10 @@ deployment = deploy(v1)
 wait_for(deployment, "Ready")
 code_deploy.stop_deployment(deploymentId=deployment)
 wait_for(deployment, "Stopped")
-eventually(TEST, "v2 ")
+eventually_contains(TEST, "v2 ")
 
 wait_for(deploy(register(command=["--no-such-flag"])), "Failed")
-assert run(PRODUCTION).startswith("v2 ")
+assert try_output(PRODUCTION).startswith("v2 ")
 rejected(deploy, "Lambda", definition=v1, more="Hooks: [{BeforeInstall: check}]")
 
 iam.create_user(UserName="pipeline")

@@ -5,7 +5,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from answers import check
-from live import client, eventually, run
+from testkit import eventually_contains, try_output
+from testkit.aws import client
 
 ecs, acm, ec2, elb = client("ecs"), client("acm"), client("ec2"), client("elbv2")
 for verb in ("Create", "Describe", "Update", "Delete"):
@@ -60,20 +61,20 @@ def deploy(image, version, port, meanwhile=lambda: None):
             "serviceDeployments"
         ][0]["status"]
     ):
-        assert time.monotonic() < deadline, run("ctl service describe web")
+        assert time.monotonic() < deadline, try_output("ctl service describe web")
         meanwhile()
         time.sleep(0.2)
     return status
 
 
 def answers(*versions):
-    answer = run(
+    answer = try_output(
         f"curl --silent --max-time 10 --cacert authority.pem https://{endpoint}/"
     )
     assert answer.startswith(versions), answer
 
 
-run("ctl setting set load-balancer-domain localhost")
+try_output("ctl setting set load-balancer-domain localhost")
 assert deploy("sample:v1", "one", 8080) == "SUCCESSFUL"
 endpoint = describe()["activeConfigurations"][0]["ingressPaths"][0]["endpoint"]
 [certificate] = acm.list_certificates()["CertificateSummaryList"]
@@ -83,7 +84,7 @@ Path("authority.pem").write_text(
     ]
 )
 answers("one")
-eventually(
+eventually_contains(
     lambda: str(client("logs").filter_log_events(logGroupName="/aws/ecs/default/web")),
     "one serves",
 )
@@ -94,10 +95,10 @@ answers("two")
 # Nothing listens at this registry's address.
 status = deploy("127.0.0.1:1/missing", "three", 8082, lambda: answers("two"))
 assert status == "ROLLBACK_SUCCESSFUL", status
-eventually(
+eventually_contains(
     lambda: (
         answers("two")
-        or run(f"ctl ps --releases --project {endpoint.split('.')[0]} -o json")
+        or try_output(f"ctl ps --releases --project {endpoint.split('.')[0]} -o json")
     ),
     "ROLLED_BACK",
 )
@@ -108,7 +109,7 @@ assert (container["image"], container["containerPort"]) == ("sample:v1", 8081), 
 assert "missing" in describe()["status"]["statusReason"], describe()
 
 ecs.delete_express_gateway_service(serviceArn=ARN)
-eventually(lambda: describe()["status"]["statusCode"], "INACTIVE")
+eventually_contains(lambda: describe()["status"]["statusCode"], "INACTIVE")
 assert (
     not elb.describe_load_balancers()["LoadBalancers"]
     and not elb.describe_target_groups()["TargetGroups"]

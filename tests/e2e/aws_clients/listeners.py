@@ -2,17 +2,17 @@
 
 import json
 import socket
-import subprocess
 from pathlib import Path
 
-from live import client, eventually, rejected, run
+from testkit import ctl, eventually_contains, try_output
+from testkit.aws import client, rejected
 
 ecs, elb, ec2, ssm, kms, waf = map(client, ["ecs", "elbv2", "ec2", "ssm", "kms", "wafv2"])
 
 
 def apply(project):
     Path("project.json").write_text(json.dumps(project))
-    return subprocess.run(["ctl", "apply", "project.json"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False).stdout
+    return ctl("apply project.json", code=None)
 
 
 def datagram(port=8001):
@@ -64,14 +64,14 @@ project = {
 }
 print(apply(project))
 CURL = "curl --silent --include http://127.0.0.1"
-eventually(f"{CURL}:8001/", "\npinned ")
-eventually(f"{CURL}:8000/wait/1", "HTTP/1.1 200")
-assert "path-pattern~^/wait/[0-9]+$" in run("ctl rule list web:8000")
+eventually_contains(f"{CURL}:8001/", "\npinned ")
+eventually_contains(f"{CURL}:8000/wait/1", "HTTP/1.1 200")
+assert "path-pattern~^/wait/[0-9]+$" in try_output("ctl rule list web:8000")
 
 assert datagram() == "no reply"
-eventually("ctl status", "admits any client on UDP 8001")
+eventually_contains("ctl status", "admits any client on UDP 8001")
 ec2.authorize_security_group_ingress(IpProtocol="udp", **ingress)
-eventually(datagram, "pinned ")
+eventually_contains(datagram, "pinned ")
 
 project["loadBalancers"][0]["scheme"] = "internal"
 rejection = apply(project)
@@ -84,7 +84,7 @@ acl = waf.create_web_acl(Name="web", Scope="REGIONAL", DefaultAction={"Block": {
 arns = {balancer["LoadBalancerName"]: balancer["LoadBalancerArn"] for balancer in elb.describe_load_balancers()["LoadBalancers"]}
 rejected(waf.associate_web_acl, "application load balancer", WebACLArn=acl["ARN"], ResourceArn=arns["network"])
 waf.associate_web_acl(WebACLArn=acl["ARN"], ResourceArn=arns["web"])
-eventually(f"{CURL}:8000/", "HTTP/1.1 403")
+eventually_contains(f"{CURL}:8000/", "HTTP/1.1 403")
 
 
 def current(summary):
@@ -95,8 +95,8 @@ rejected(waf.delete_web_acl, "Load balancer web uses", **current(acl))
 rejected(waf.delete_ip_set, "Web ACL web uses", **current(office))
 waf.update_ip_set(Addresses=["127.0.0.1/32"], **current(office))
 rejected(waf.update_ip_set, "WAFOptimisticLockException", Addresses=[], **current(office))
-eventually(f"{CURL}:8000/", "\npinned ")
+eventually_contains(f"{CURL}:8000/", "\npinned ")
 
 kms.disable_key(KeyId=key)
 [task] = ecs.run_task(taskDefinition="app")["tasks"]
-eventually(lambda: ecs.describe_tasks(tasks=[task["taskArn"]])["tasks"][0].get("stoppedReason", ""), "is disabled")
+eventually_contains(lambda: ecs.describe_tasks(tasks=[task["taskArn"]])["tasks"][0].get("stoppedReason", ""), "is disabled")

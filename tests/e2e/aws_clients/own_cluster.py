@@ -4,7 +4,8 @@ They share an EFS file system.
 """
 
 from answers import watch
-from live import client, eventually, rejected, run
+from testkit import eventually_contains, try_output
+from testkit.aws import client, rejected
 
 ecs, elb, ec2, efs = client("ecs"), client("elbv2"), client("ec2"), watch(client("efs"))
 
@@ -44,7 +45,7 @@ def deploy(name, subnets, file_system):
     return balancer["DNSName"]
 
 
-assert "localhost" in run("ctl setting set load-balancer-domain localhost")
+assert "localhost" in try_output("ctl setting set load-balancer-domain localhost")
 ecs.create_cluster(clusterName="production")
 zones = {"Name": "availability-zone", "Values": ["eu-west-1a", "eu-west-1b"]}
 subnets = [subnet["SubnetId"] for subnet in ec2.describe_subnets(Filters=[zones])["Subnets"]]
@@ -53,35 +54,35 @@ file_system = efs.create_file_system()["FileSystemId"]
 mount_target = efs.create_mount_target(FileSystemId=file_system, SubnetId=subnets[0])["MountTargetId"]
 names = {service: deploy(service, subnets, file_system) for service in ("shop", "blog")}
 for service, name in names.items():
-    eventually(f"curl --silent http://{name}/", f"{service} ")
-    run(f"curl --silent http://{name}/write?file=/files/log")
-eventually("curl --silent http://127.0.0.1/", "shop ")
+    eventually_contains(f"curl --silent http://{name}/", f"{service} ")
+    try_output(f"curl --silent http://{name}/write?file=/files/log")
+eventually_contains("curl --silent http://127.0.0.1/", "shop ")
 
 # A task finds the services of its own cluster by their short names.
-eventually(f"curl --silent http://{names['shop']}/via/blog:8080/", "blog ")
-eventually("ctl --cluster production logs blog", "blog serves")
-assert "run on the hosts of cluster default" in run("ctl cluster describe production")
+eventually_contains(f"curl --silent http://{names['shop']}/via/blog:8080/", "blog ")
+eventually_contains("ctl --cluster production logs blog", "blog serves")
+assert "run on the hosts of cluster default" in try_output("ctl cluster describe production")
 assert ecs.list_tasks(cluster="default")["taskArns"] == []
 
 # A borrowed host can be described and named in the borrowing cluster, but not drained.
 tasks = ecs.list_tasks(cluster="production")["taskArns"]
 host = [ecs.describe_tasks(cluster="production", tasks=tasks)["tasks"][0]["containerInstanceArn"]]
 [described] = ecs.describe_container_instances(cluster="production", containerInstances=host)["containerInstances"]
-assert "blog" in run(f"ctl --cluster production task list --instance {described['ec2InstanceId']}")
+assert "blog" in try_output(f"ctl --cluster production task list --instance {described['ec2InstanceId']}")
 [failure] = ecs.update_container_instances_state(cluster="production", containerInstances=host, status="DRAINING")["failures"]
 assert failure["reason"] == "MISSING", failure
 
 for service in names:
     ecs.delete_service(cluster="production", service=service, force=True)
-    eventually(f"ctl --cluster production service describe {service}", "INACTIVE")
+    eventually_contains(f"ctl --cluster production service describe {service}", "INACTIVE")
 
 # The file has a line from each service, and outlives the tasks and the file system.
 rejected(efs.delete_file_system, "FileSystemInUse", FileSystemId=file_system)
 efs.delete_mount_target(MountTargetId=mount_target)
 efs.delete_file_system(FileSystemId=file_system)
-run(f"ctl --cluster production volume backup {file_system} files.tar")
-assert run("tar --extract --to-stdout --file files.tar") == "written\n" * 2
-run(f"ctl --cluster production volume delete {file_system}")
+try_output(f"ctl --cluster production volume backup {file_system} files.tar")
+assert try_output("tar --extract --to-stdout --file files.tar") == "written\n" * 2
+try_output(f"ctl --cluster production volume delete {file_system}")
 
 ecs.delete_cluster(cluster="production")
 assert len(ecs.list_container_instances(cluster="default", status="ACTIVE")["containerInstanceArns"]) == 1

@@ -4,7 +4,8 @@ import json
 import subprocess
 
 from answers import watch
-from live import client, eventually, rejected, run
+from testkit import eventually_contains, try_output
+from testkit.aws import client, rejected
 
 ecs, elb, ec2, route53 = client("ecs"), client("elbv2"), client("ec2"), watch(client("route53"))
 
@@ -41,10 +42,10 @@ class Service:
         return f"curl --silent --include http://127.0.0.1:{self.port}/via/{address}/"
 
     def reaches(self, other, address=None):
-        eventually(self.via(address or f"{other.name}:8080"), f"\n{other.name} ")
+        eventually_contains(self.via(address or f"{other.name}:8080"), f"\n{other.name} ")
 
     def is_blocked_from(self, address):
-        response = run(self.via(address))
+        response = try_output(self.via(address))
         assert response.startswith("HTTP/1.1 502"), response
 
 
@@ -54,7 +55,7 @@ web = Service("web", production, "10.0.1.0/24", 8001)
 api = Service("api", production, "10.0.2.0/24", 8002, "internal")
 test = Service("test", staging, "10.0.1.0/24", 8003)
 for service in (web, api, test):
-    eventually(f"ctl target-group health {service.name}", " healthy")
+    eventually_contains(f"ctl target-group health {service.name}", " healthy")
     service.reaches(service)
 
 web.is_blocked_from("api:8080")
@@ -88,7 +89,7 @@ test.reaches(web, "www.corp.test:8001")
 # Peering opens one pair of VPCs, and a prefix list stands for its ranges.
 tools = ec2.create_vpc(CidrBlock="10.1.0.0/16")["Vpc"]["VpcId"]
 admin = Service("admin", tools, "10.1.1.0/24", 8004)
-eventually("ctl target-group health admin", " healthy")
+eventually_contains("ctl target-group health admin", " healthy")
 ranges = ec2.create_managed_prefix_list(PrefixListName="tools", AddressFamily="IPv4", MaxEntries=1, Entries=[{"Cidr": "10.1.0.0/16"}])["PrefixList"]
 permission = {"IpProtocol": "tcp", "FromPort": 8080, "ToPort": 8080, "PrefixListIds": [{"PrefixListId": ranges["PrefixListId"]}]}
 ec2.authorize_security_group_ingress(GroupId=api.group, IpPermissions=[permission])
@@ -100,15 +101,15 @@ admin.reaches(api)
 admin.reaches(api, internal)
 admin.is_blocked_from("test:8080")
 ec2.delete_vpc_peering_connection(VpcPeeringConnectionId=peering)
-eventually(admin.via("web:8080"), "HTTP/1.1 502")
+eventually_contains(admin.via("web:8080"), "HTTP/1.1 502")
 
 [default_acl] = ec2.describe_network_acls(Filters=[{"Name": "association.subnet-id", "Values": [api.subnet]}])["NetworkAcls"]
 [association] = [entry["NetworkAclAssociationId"] for entry in default_acl["Associations"] if entry["SubnetId"] == api.subnet]
 empty_acl = ec2.create_network_acl(VpcId=production)["NetworkAcl"]["NetworkAclId"]
 ec2.replace_network_acl_association(AssociationId=association, NetworkAclId=empty_acl)
-eventually(web.via("api:8080"), "HTTP/1.1 502")
-eventually("ctl doctor", f"Network ACL {empty_acl} blocks all traffic of service api")
-eventually("ctl doctor", "note: availability zones of subnets")
+eventually_contains(web.via("api:8080"), "HTTP/1.1 502")
+eventually_contains("ctl doctor", f"Network ACL {empty_acl} blocks all traffic of service api")
+eventually_contains("ctl doctor", "note: availability zones of subnets")
 
 network = {"awsvpcConfiguration": {"subnets": [web.subnet]}}
 ecs.register_task_definition(family="bridged", containerDefinitions=[{"name": "app", "image": "sample:v1", "memory": 32}])
@@ -122,7 +123,7 @@ subprocess.run(["ctl", "schedule", "set", "nightly", "web", "--when=rate(2 days)
 rejected(ec2.delete_subnet, "schedule nightly", SubnetId=jobs)
 
 public = route53.create_hosted_zone(Name="shop.test", CallerReference="2")["HostedZone"]["Id"]
-run("ctl dns set shop.test 192.0.2.1 --standby")
+try_output("ctl dns set shop.test 192.0.2.1 --standby")
 record = {"Name": "shop.test", "Type": "A", "TTL": 5, "ResourceRecords": [{"Value": "192.0.2.1"}]}
 upsert = {"Changes": [{"Action": "UPSERT", "ResourceRecordSet": record}]}
 rejected(route53.change_resource_record_sets, "would be lost", HostedZoneId=public, ChangeBatch=upsert)

@@ -22,6 +22,7 @@ import yaml
 from botocore.exceptions import ClientError
 from responses import Responses
 from round_trip import Resource, RoundTrip
+from testkit import query
 from values import Pair
 
 HERE = pathlib.Path(__file__).parent
@@ -110,7 +111,7 @@ def rejected_defaults(service):
 
 
 def prepare_server():
-    os.environ.update(json.loads(subprocess.check_output(["ctl", "aws", "env", "-o", "json"])))
+    os.environ.update(query("aws env"))
     for setting in SETTINGS.items():
         subprocess.run(["ctl", "setting", "set", *setting], check=True, stdout=subprocess.DEVNULL)
 

@@ -3,7 +3,7 @@ import json
 import os
 
 import boto3
-import seaweedfs
+from testkit import seaweedfs
 import oci
 from oci import ADDRESS, Registry, busybox, ctl, digest, eventually, layer
 

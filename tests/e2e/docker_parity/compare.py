@@ -13,6 +13,8 @@ import sys
 import time
 from pathlib import Path
 
+from testkit import output
+
 BASE = """FROM scratch
 COPY root /
 RUN ["/bin/busybox", "sh", "-c", "/bin/busybox --install -s /bin && chown -R 33:44 /data /declared && chmod 750 /data /declared"]
@@ -63,12 +65,6 @@ CASES = [
 ]
 
 
-def run(command, given=None):
-    done = subprocess.run(command.split(), input=given, capture_output=True, text=True, timeout=120, check=False)
-    assert done.returncode == 0, f"{command}: {done.stdout} {done.stderr}"
-    return done.stdout
-
-
 @contextlib.contextmanager
 def docker():
     """Runs a Docker daemon with its own /run, network and processes, so that nothing of it outlives the test."""
@@ -101,16 +97,16 @@ def build_images():
     shutil.copy(Path(__file__).with_name("probe.sh"), root)
     for name, dockerfile in DOCKERFILES.items():
         Path("context/Dockerfile").write_text(dockerfile)
-        run(f"docker build --network none --tag {name} context")
-        run(f"docker save --output {name}.tar {name}:latest")
-        run(f"ctl image import {name}.tar --data-dir {sys.argv[1]}")
+        output(f"docker build --network none --tag {name} context")
+        output(f"docker save --output {name}.tar {name}:latest")
+        output(f"ctl image import {name}.tar --data-dir {sys.argv[1]}")
 
 
 def under_roadstead(image, settings):
     container = {"name": "probe", "image": image, "memory": 64, **settings}
     definition = {"family": "probe", "containerDefinitions": [container], "volumes": [{"name": "data"}]}
-    run("ctl task-definition register --file -", json.dumps(definition))
-    return run("ctl task run probe --wait")
+    output("ctl task-definition register --file -", stdin=json.dumps(definition))
+    return output("ctl task run probe --wait")
 
 
 def compare():
@@ -118,7 +114,7 @@ def compare():
     differences = []
     for image, flags, arguments, settings in CASES:
         command = f"docker run --rm {flags} {image} {arguments}"
-        expected, actual = run(command).splitlines(), under_roadstead(image, settings).splitlines()
+        expected, actual = output(command).splitlines(), under_roadstead(image, settings).splitlines()
         assert expected[-1] == "end", expected
         differences += difflib.unified_diff(expected, actual, command, json.dumps(settings), n=0, lineterm="")
     sys.exit("\n".join(differences) or None)

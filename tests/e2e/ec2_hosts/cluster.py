@@ -5,37 +5,26 @@ import json
 import os
 import shlex
 import subprocess
-import time
 from pathlib import Path
 
 import cloud
+from testkit import eventually, execute
 
 SERVER = f"https://{cloud.HOST}:7443"
 ENDPOINT = f"unix:{Path.cwd()}/server/server.sock"
 
 
-def attempt(line, stdin=""):
-    environment = {**os.environ, "ROADSTEAD_ENDPOINT": ENDPOINT}
-    return subprocess.run(["ctl", *shlex.split(line)], input=stdin, env=environment, capture_output=True, text=True, timeout=180, check=False)
+def attempt(line, stdin="", code=None):
+    return execute(f"ctl {line}", stdin, code, env={**os.environ, "ROADSTEAD_ENDPOINT": ENDPOINT})
 
 
 def ctl(line, stdin=""):
-    result = attempt(line, stdin)
-    assert result.returncode == 0, result
-    return result.stdout
+    return attempt(line, stdin, code=0).stdout
 
 
 def fails(line, *reasons, stdin=""):
     result = attempt(line, stdin)
     assert result.returncode != 0 and all(reason in " ".join((result.stdout + result.stderr).split()) for reason in reasons), result
-
-
-def eventually(what, probe):
-    deadline = time.monotonic() + 90
-    while not (result := probe()):
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.1)
-    return result
 
 
 @contextlib.contextmanager
@@ -45,7 +34,7 @@ def running(line, is_ready, **variables):
     environment = {**os.environ, "AWS_ENDPOINT_URL": cloud.ENDPOINT, **variables}
     with log.open("w") as file, subprocess.Popen(shlex.split(line), env=environment, stdout=file, stderr=file) as process:
         try:
-            eventually(line, lambda: process.poll() is not None or is_ready(log.read_text()))
+            eventually(lambda: process.poll() is not None or is_ready(log.read_text()), 90, description=line)
             assert process.poll() is None, f"`{line}` exited with code {process.returncode}"
             yield
         except BaseException:

@@ -9,7 +9,8 @@ import boto3
 import cloud
 import cluster
 from cloud import metadata
-from cluster import attempt, ctl, eventually, fails, join_command
+from cluster import attempt, ctl, fails, join_command
+from testkit import eventually
 
 
 def join():
@@ -67,11 +68,11 @@ def back_up():
         keys = sts.assume_role(RoleArn=f"arn:aws:iam::{cloud.ACCOUNT}:role/server", RoleSessionName="server")["Credentials"]
         with cluster.server(metadata(keys=keys)):
             ctl(schedule)
-            first = eventually("a backup", backups)[0]
-            eventually("the removal of the oldest backup", lambda: first not in backups())
+            first = eventually(backups, 90, description="a backup")[0]
+            eventually(lambda: first not in backups(), 90, description="the removal of the oldest backup")
             push_large_image()
             ctl(f"{schedule} --registry")
-            eventually("a backup in several parts", lambda: backups()[-1][1] > 9 << 20)
+            eventually(lambda: backups()[-1][1] > 9 << 20, 90, description="a backup in several parts")
             ctl("backup schedule --off")
         s3.download_file("locked", backups()[-1][0], "backup")
         assert "is intact" in ctl("backup verify backup --key-file backup.key")

@@ -6,7 +6,6 @@ import http.server
 import json
 import shutil
 import subprocess
-import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -14,6 +13,7 @@ import cloud
 import module
 from cloud import REGION, client
 from module import AUTHORITY, METADATA_HOST, METADATA_PORT, REPOSITORY, TOKEN, run
+from testkit import eventually
 from werkzeug.serving import make_server
 
 CLOUD_CONFIG = {
@@ -24,18 +24,12 @@ CLOUD_CONFIG = {
     "cloud_final_modules": ["scripts_user"],
 }
 VARIABLES = [f"AWS_ENDPOINT_URL={cloud.ENDPOINT}", f"AWS_EC2_METADATA_SERVICE_ENDPOINT=http://{METADATA_HOST}:{METADATA_PORT}/"]
+# Each probe starts processes on a host.
+SLOW_POLLING = {"seconds": 240, "interval": 1}
 
 
 def host_root():
     return run(module.HERE / "module_root.sh").strip()
-
-
-def eventually(what, probe):
-    """Polls slowly, because each probe starts processes on a host."""
-    deadline = time.monotonic() + 240
-    while not probe():
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(1)
 
 
 class Host:
@@ -73,7 +67,7 @@ class Host:
         return self.run("journalctl --unit roadstead-ec2 --output cat")
 
     def await_log(self, text, count=1):
-        eventually(f"`{text}` on {self.address}", lambda: self.journal().count(text) >= count)
+        eventually(lambda: self.journal().count(text) >= count, description=f"`{text}` on {self.address}", **SLOW_POLLING)
 
     def voters(self):
         return {int(member["id"]) for member in json.loads(self.run("ctl status -o json"))["members"] if member.get("voter")}
@@ -92,7 +86,7 @@ def build_package():
 
 
 def check_invitation_is_over(server):
-    eventually("the deletion of the token", lambda: not client("ssm").get_parameters(Names=[TOKEN])["Parameters"])
+    eventually(lambda: not client("ssm").get_parameters(Names=[TOKEN])["Parameters"], description="the deletion of the token", **SLOW_POLLING)
     assert '"server"' not in server.run("ctl token list -o json")
     digest = json.loads(server.run("ctl authority describe -o json"))["digest"]
     assert client("ssm").get_parameter(Name=AUTHORITY)["Parameter"]["Value"] == digest
@@ -118,8 +112,8 @@ def form_cluster(first, second, third, agent):
     # The agent's host doubles as the operator's machine.
     agent.run(f"ctl join --server https://{first.address}:7443", input=first.run("ctl operator create alice --role admin"))
     assert agent.address in agent.run("ctl instance list")
-    eventually("the capacity provider", lambda: "1 joined" in first.run("ctl why agents", code=None))
-    eventually("a backup", lambda: client("s3").list_objects_v2(Bucket="backups")["KeyCount"])
+    eventually(lambda: "1 joined" in first.run("ctl why agents", code=None), description="the capacity provider", **SLOW_POLLING)
+    eventually(lambda: client("s3").list_objects_v2(Bucket="backups")["KeyCount"], description="a backup", **SLOW_POLLING)
 
 
 def serve_requests(servers, agent):
@@ -132,7 +126,7 @@ def serve_requests(servers, agent):
         ctl listener create --load-balancer web --port 80 --target-group web
         ctl service create web --task-definition web --desired-count 1 --load-balancer web:web:8080
     """)
-    eventually("responses", lambda: all(server.run(f"curl --max-time 5 http://{server.address}/", code=None).startswith("v1") for server in servers))
+    eventually(lambda: all(server.run(f"curl --max-time 5 http://{server.address}/", code=None).startswith("v1") for server in servers), description="responses", **SLOW_POLLING)
 
 
 def replace_first_server(first, second):

@@ -3,13 +3,13 @@
 import json
 import logging
 import os
-import subprocess
 import urllib.error
 import urllib.request
 from pathlib import Path
 
 import boto3
 from moto.server import ThreadedMotoServer
+from testkit import ctl
 
 ENDPOINT = "http://127.0.0.1:5000"
 REGION = "eu-west-1"
@@ -103,12 +103,6 @@ def start_source():
     group, label = create_routing()
     create_services(group)
     create_scaling(label)
-
-
-def ctl(line, code=0):
-    result = subprocess.run(["ctl", *line.split()], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
-    assert result.returncode == code, f"ctl {line}: {result.stdout}"
-    return result.stdout
 
 
 def status(port, path="/"):

@@ -4,7 +4,8 @@ import json
 from pathlib import Path
 
 from cluster import fault, on, step, wait_for_agent
-from harness import HOSTS, ROOT, contains, ctl, eventually, run, running
+from harness import HOSTS, ROOT, running
+from testkit import contains, ctl, eventually, run
 
 ORIGINAL, SPARE = (host["address"] for host in HOSTS)
 RESTORE = f"restore monday.backup --key-file key --address {SPARE} --data-dir {ROOT}/spare --replace"

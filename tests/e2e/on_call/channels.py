@@ -5,9 +5,9 @@ import os
 import ssl
 import subprocess
 
-from harness import Endpoint, MailServer, container, contains, ctl, register
-from live import eventually
+from harness import Endpoint, MailServer, container, register
 from standardwebhooks import Webhook
+from testkit import contains, ctl, eventually_contains
 
 ADDRESSES = "--from roadstead@shop.example --to ops@shop.example"
 LOG_LINE = "größe ``` <!channel> <https://a.example|click>"
@@ -29,7 +29,7 @@ def check_mail_security():
         (plain.address.replace("%2F", "") + "?tls=none", "535"),
     ]:
         ctl(f"notify add mail smtp://{url} {ADDRESSES} --replace")
-        contains(ctl("notify test", fails=True), reason)
+        contains(ctl("notify test", code=1), reason)
     assert plain.empty() and server.empty()
     assert "ROADSTEAD_HOST_NETWORK" in os.environ, "replacing the CA bundle needs the mount namespace of isolate.sh"
     subprocess.run(["mount", "--bind", "certificate.pem", os.environ.get("SSL_CERT_FILE", "/etc/ssl/certs/ca-certificates.crt")], check=True)
@@ -58,11 +58,11 @@ ctl("setting set console-url https://ops.shop.example/console/")
 contains(ctl("notify silence night*"), "Check the spelling")
 
 run_job(7)
-eventually("ctl notify list", "silenced")
+eventually_contains("ctl notify list", "silenced")
 assert all(inbox.empty() for inbox in (mail, slack, pager, webhook))
 slack.status = 503
 ctl("notify unsilence night*")
-eventually("ctl status", "503")
+eventually_contains("ctl status", "503")
 slack.status = 200
 assert "hunter2" not in ctl("notify list -o json") + ctl("status") + ctl("audit -o json")
 

@@ -3,8 +3,9 @@
 import json
 from datetime import UTC, datetime, timedelta
 
-from harness import Endpoint, MailServer, container, contains, ctl, ecs, register
-from live import client, eventually
+from harness import Endpoint, MailServer, container, ecs, register
+from testkit import contains, ctl, eventually_contains
+from testkit.aws import client
 
 sns, events, scheduler, cloudwatch, logs = map(client, ["sns", "events", "scheduler", "cloudwatch", "logs"])
 
@@ -25,7 +26,7 @@ def rule(name, detail_type, detail, **target):
 def alarms_reach_subscribers():
     arn, endpoint = topic("alarms")
     sns.subscribe(TopicArn=arn, Protocol="email", Endpoint="team@shop.example")
-    eventually("ctl status", "ctl notify add mail")
+    eventually_contains("ctl status", "ctl notify add mail")
     mail = MailServer(25)
     ctl(f"notify add mail smtp://{mail.address}?tls=none --from roadstead@shop.example --to ops@shop.example")
     ctl("notify silence *")
@@ -46,7 +47,7 @@ def alarms_reach_subscribers():
     sns.set_topic_attributes(TopicArn=arn, AttributeName="Policy", AttributeValue=json.dumps({"Statement": [only_rules]}))
     for state in ["OK", "ALARM"]:
         cloudwatch.set_alarm_state(AlarmName="backlog", StateValue=state, StateReason="test")
-    eventually("ctl status", "Alarm backlog could not publish")
+    eventually_contains("ctl status", "Alarm backlog could not publish")
     assert endpoint.empty()
 
 
@@ -55,7 +56,7 @@ def messages_are_filtered_and_retried():
     endpoint.status = 500
     for total in ["5", "50"]:
         sns.publish(TopicArn=arn, Message=total, MessageAttributes={"total": {"DataType": "Number", "StringValue": total}})
-    eventually("ctl status", "SNS topic orders")
+    eventually_contains("ctl status", "SNS topic orders")
     endpoint.status = 200
     assert endpoint.next().body == b"50"
 
@@ -75,8 +76,8 @@ def schedules_run_tasks_whose_events_match_rules():
     event = json.loads(failures.next().body)
     assert event["detail"]["containers"][0]["exitCode"] == 9 and event["resources"] == [event["detail"]["taskArn"]], event
     assert datetime.fromisoformat(event["detail"]["stoppedAt"]) < datetime.now(UTC)
-    eventually("ctl logs /aws/events/ecs", event["id"])
-    eventually("ctl logs job", "cleaned up")
+    eventually_contains("ctl logs /aws/events/ecs", event["id"])
+    eventually_contains("ctl logs job", "cleaned up")
     events.put_rule(Name="nightly", ScheduleExpression="cron(0 3 * * ? *)")
     events.put_targets(Rule="nightly", Targets=[{"Id": "job", **task}])
     contains(ctl("schedule list"), "once-", "nightly-")

@@ -2,9 +2,10 @@
 
 from pathlib import Path
 
-from harness import Endpoint, container, contains, ctl, register, run_task, running
-from live import client, eventually, rejected
+from harness import Endpoint, container, register, run_task, running
 from opentelemetry.proto.collector.logs.v1 import logs_service_pb2
+from testkit import contains, ctl, eventually_contains
+from testkit.aws import client, rejected
 
 LINES = [f"{n} <13>1 größe" for n in range(20_000)]
 WRITER = "print('\\n'.join(f'{n} <13>1 größe' for n in range(20_000)))"
@@ -39,15 +40,15 @@ def destinations_catch_up_after_an_outage():
     ctl("log-destination set siem syslog://127.0.0.1 --group shop")
     run_task("private", container("print('not for them')"))
     run_task("shop", container(WRITER))
-    eventually("ctl log-destination list", "refused")
-    eventually("ctl status", "503")
+    eventually_contains("ctl log-destination list", "refused")
+    eventually_contains("ctl status", "503")
     assert "hunter2" not in ctl("log-destination list -o json") + ctl("audit -o json")
 
     collector.status = 200
     received.touch()
     Path("rsyslog.conf").write_text(RSYSLOG.format(received))
     with running("rsyslogd -n -i NONE -f rsyslog.conf"):
-        eventually(lambda: received.read_bytes()[-50:], f"{LINES[-1]}\n".encode())
+        eventually_contains(lambda: received.read_bytes()[-50:], f"{LINES[-1]}\n".encode())
     assert received.read_text().splitlines() == [f"shop {line}" for line in LINES]
     lines = []
     while len(lines) < len(LINES):
@@ -60,16 +61,16 @@ def destinations_catch_up_after_an_outage():
 
     collector.status = 400
     run_task("shop-2", container("print(1); print(2)"))
-    eventually("ctl log-destination list", "2 lines were not delivered")
+    eventually_contains("ctl log-destination list", "2 lines were not delivered")
 
     # A batch that the collector cannot process delays no other container, and only its bad line is lost.
     collector.status, collector.poison_status = 200, 500
     run_task("shop-3", container("print('before\\npoison\\nafter')"))
-    eventually("ctl log-destination list", "500")
+    eventually_contains("ctl log-destination list", "500")
     run_task("shop-4", container("print('neighbour')"))
     collect_until(collector, b"neighbour")
     collector.poison_status = 400
-    eventually("ctl log-destination list", "3 lines were not delivered")
+    eventually_contains("ctl log-destination list", "3 lines were not delivered")
     collect_until(collector, b"after")
 
 
@@ -79,7 +80,7 @@ def a_router_gets_its_secrets_and_the_last_lines():
     app, router = container(WRITER, logConfiguration=log), container(ROUTER, "log_router", firelensConfiguration={"type": "fluentbit"})
     for mode in ["bridge", "awsvpc"]:
         run_task(mode, app, router, networkMode=mode)
-        eventually(f"ctl logs {mode} --filter routed --limit 1", LINES[-1])
+        eventually_contains(f"ctl logs {mode} --filter routed --limit 1", LINES[-1])
         output = ctl(f"logs {mode}")
         contains(output, "Match app-firelens*", "Name datadog", "apikey hunter2", " app-firelens-")
         assert [line.split(" routed ")[1] for line in output.splitlines() if " routed " in line] == LINES

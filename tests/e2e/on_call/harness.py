@@ -1,4 +1,4 @@
-"""Runs ctl and tasks, and receives HTTP requests and mail on loopback."""
+"""Runs tasks, and receives HTTP requests and mail on loopback."""
 
 import contextlib
 import email
@@ -12,20 +12,9 @@ from types import SimpleNamespace
 
 from aiosmtpd.controller import Controller
 from aiosmtpd.smtp import AuthResult
-from live import client
+from testkit.aws import client
 
 ecs = client("ecs")
-
-
-def ctl(line, stdin="", fails=False):
-    """Returns standard output followed by standard error."""
-    result = subprocess.run(["ctl", *shlex.split(line)], input=stdin, capture_output=True, text=True, timeout=120, check=False)
-    assert (result.returncode != 0) == fails, result
-    return result.stdout + result.stderr
-
-
-def contains(text, *parts):
-    assert all(part in text for part in parts), f"{text!r} lacks one of {parts}"
 
 
 def container(code, name="app", **fields):

@@ -5,7 +5,8 @@ import re
 from pathlib import Path
 
 from cluster import import_busybox
-from harness import contains, ctl, eventually, project, query
+from harness import project
+from testkit import contains, ctl, eventually, query
 
 SECRET = "hunter2"
 COMPOSE = """

@@ -4,8 +4,9 @@ import hashlib
 import shutil
 from pathlib import Path
 
-from harness import ROOT, contains, ctl, run
+from harness import ROOT
 from release import FILES, TARBALL, VERSION, publish, sign
+from testkit import contains, ctl, run
 
 INSTALL = f"sh install.sh --prefix '{ROOT}/my tools'"
 INSTALLED = ROOT / "my tools/bin/ctl"

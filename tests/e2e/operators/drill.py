@@ -5,7 +5,7 @@ import re
 import signal
 
 from cluster import import_busybox, instance, on, start, step
-from harness import contains, ctl, eventually, query, run
+from testkit import contains, ctl, eventually, query, run
 
 DRILL = "drill installation --image busybox:1"
 LISTS = ["ps --all", "volume copies", *(f"{kind} list" for kind in ("service", "task-definition", "load-balancer", "target-group", "volume"))]

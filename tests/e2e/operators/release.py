@@ -9,7 +9,8 @@ import tarfile
 import threading
 
 from cluster import REPOSITORY
-from harness import ROOT, run
+from harness import ROOT
+from testkit import run
 
 VERSION, URL = "9.1.0", "http://127.0.0.1:8099"
 FILES = ROOT / f"site/v{VERSION}"

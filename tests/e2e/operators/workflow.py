@@ -13,19 +13,9 @@ from pathlib import Path
 import yaml
 from buildkit import docker_engine, install_docker_client
 from cluster import REPOSITORY, step
-from harness import (
-    ROOT,
-    contains,
-    ctl,
-    edit,
-    eventually,
-    https,
-    isolate_builders,
-    project,
-    query,
-    run,
-)
+from harness import ROOT, edit, https, isolate_builders, project
 from release import URL, VERSION, publish
+from testkit import contains, ctl, eventually, query, run
 
 WORKFLOW = yaml.safe_load((REPOSITORY / "packaging/github/deploy.yml").read_text())
 GUIDE = re.findall(r"```sh\n(.*?)\n```", (REPOSITORY / "docs/guides/github.md").read_text(), re.DOTALL)

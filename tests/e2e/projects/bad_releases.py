@@ -1,6 +1,7 @@
 """Releases that start and listen, and then fail their requests."""
 
-from harness import base_image, contains, ctl, edit, https, project, requests, run
+from harness import base_image, edit, https, project, requests
+from testkit import contains, ctl, run
 
 COMPOSE = """
 services:

@@ -7,7 +7,8 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import import_busybox, step
-from harness import ROOT, contains, ctl, eventually, project, query, run
+from harness import ROOT, project
+from testkit import contains, ctl, eventually, query, run
 
 COMPOSE = """
 services:

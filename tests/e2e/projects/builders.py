@@ -4,17 +4,8 @@ import os
 import shutil
 
 from buildkit import docker_engine, install_docker_client
-from harness import (
-    ROOT,
-    contains,
-    ctl,
-    eventually,
-    isolate_builders,
-    project,
-    query,
-    run,
-    running,
-)
+from harness import ROOT, isolate_builders, project, running
+from testkit import contains, ctl, eventually, query, run
 
 DOCKERFILE = """
 FROM scratch

@@ -5,7 +5,8 @@ import json
 import os
 from pathlib import Path
 
-from harness import ROOT, eventually, project, run, running
+from harness import ROOT, project, running
+from testkit import eventually, run
 
 # `tests/setup.sh long` installs it there.
 DEBIAN = Path(__file__).resolve().parents[3] / "target/roots/docker"

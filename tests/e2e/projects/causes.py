@@ -1,6 +1,7 @@
 """The commonest first mistakes: a wrong address, a wrong port, and a health check without its program."""
 
-from harness import base_image, contains, ctl, eventually, project, query, run
+from harness import base_image, project
+from testkit import contains, ctl, eventually, query, run
 
 COMPOSE = """
 x-app: &app {build: ., stop_grace_period: 1s}

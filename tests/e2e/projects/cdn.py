@@ -4,19 +4,8 @@ import re
 import shlex
 from pathlib import Path
 
-from harness import (
-    HOSTS,
-    ROOT,
-    access_log,
-    contains,
-    ctl,
-    eventually,
-    load_balancer,
-    outside,
-    query,
-    run,
-    running,
-)
+from harness import HOSTS, ROOT, access_log, load_balancer, outside, running
+from testkit import contains, ctl, eventually, query, run
 from web_acl import block_with_web_acl
 
 CDN, ORIGIN = HOSTS[0]["address"], f"http://{HOSTS[1]['address']}:8443"

@@ -3,19 +3,8 @@
 import json
 import os
 
-from harness import (
-    HOSTS,
-    ROOT,
-    base_image,
-    contains,
-    ctl,
-    edit,
-    eventually,
-    https,
-    project,
-    query,
-    run,
-)
+from harness import HOSTS, ROOT, base_image, edit, https, project
+from testkit import contains, ctl, eventually, query, run
 
 COMPOSE = """
 services:

@@ -5,19 +5,8 @@ import os
 import shutil
 from pathlib import Path
 
-from harness import (
-    ROOT,
-    contains,
-    ctl,
-    edit,
-    eventually,
-    https,
-    isolate_builders,
-    requests,
-    run,
-    running,
-    workloads,
-)
+from harness import ROOT, edit, https, isolate_builders, requests, running, workloads
+from testkit import contains, ctl, eventually, run
 
 PEBBLE = {
     "listenAddress": "127.0.0.1:14000",

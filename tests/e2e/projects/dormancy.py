@@ -2,17 +2,8 @@
 
 import time
 
-from harness import (
-    base_image,
-    contains,
-    ctl,
-    edit,
-    eventually,
-    project,
-    query,
-    run,
-    workloads,
-)
+from harness import base_image, edit, project, workloads
+from testkit import contains, ctl, eventually, query, run
 
 COMPOSE = """
 services:

@@ -5,7 +5,8 @@ import os
 import shlex
 
 from cluster import step
-from harness import ROOT, contains, ctl, edit, project, query, run, workloads
+from harness import ROOT, edit, project, workloads
+from testkit import contains, ctl, query, run
 
 COMPOSE = """
 name: shop

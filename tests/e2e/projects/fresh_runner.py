@@ -6,7 +6,8 @@ import shutil
 from pathlib import Path
 
 from buildkit import docker_engine, install_docker_client
-from harness import contains, ctl, isolate_builders, project, query, run
+from harness import isolate_builders, project
+from testkit import contains, ctl, query, run
 
 # The dependencies differ each time that their step runs.
 DOCKERFILE = """FROM scratch

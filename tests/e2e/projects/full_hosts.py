@@ -1,17 +1,7 @@
 """Three full hosts lose one. Production recovers by displacing a preview, which returns with the host."""
 
-from harness import (
-    HOSTS,
-    base_image,
-    contains,
-    ctl,
-    edit,
-    eventually,
-    project,
-    query,
-    requests,
-    run,
-)
+from harness import HOSTS, base_image, edit, project, requests
+from testkit import contains, ctl, eventually, query, run
 
 COMPOSE = """
 services:

@@ -2,7 +2,8 @@
 
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import base_image, contains, ctl, edit, eventually, project, requests, run
+from harness import base_image, edit, project, requests
+from testkit import contains, ctl, eventually, run
 
 COMPOSE = """
 x-app: &app {build: ., deploy: {update_config: {monitor: 0s}}}

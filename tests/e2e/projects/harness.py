@@ -1,4 +1,4 @@
-"""Project folders, `ctl`, an image builder and HTTP clients for the scripts beside this file."""
+"""Project folders, an image builder and HTTP clients for the scripts beside this file."""
 
 import contextlib
 import ctypes
@@ -8,27 +8,13 @@ import shlex
 import shutil
 import subprocess
 import threading
-import time
 from pathlib import Path
+
+from testkit import eventually, query, run
 
 HOSTS = json.loads(os.environ["HOSTS"])
 ROOT = Path.cwd()
 CLONE_NEWNS = 0x20000
-
-
-def run(line, stdin="", code=0, timeout=240):
-    """Returns standard error followed by standard output. A `code` of None accepts any."""
-    result = subprocess.run(shlex.split(line), input=stdin, capture_output=True, text=True, timeout=timeout, check=False)
-    assert code in (None, result.returncode), f"`{line}` exited with {result.returncode}:\n{result.stderr}{result.stdout}"
-    return result.stderr + result.stdout
-
-
-def ctl(line, **options):
-    return run(f"ctl {line}", **options)
-
-
-def query(line):
-    return json.loads(subprocess.check_output(["ctl", *shlex.split(line), "-o", "json"], timeout=240))
 
 
 def outside(line, **options):
@@ -38,17 +24,6 @@ def outside(line, **options):
 
 def workloads(flags=""):
     return {workload["name"]: workload for workload in query(f"ps {flags}")["workloads"]}
-
-
-def contains(text, *parts):
-    assert all(part in text for part in parts), f"this lacks one of {parts}:\n{text}"
-
-
-def eventually(condition, seconds=60):
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, "timed out"
-        time.sleep(0.1)
 
 
 def project(name, files):

@@ -3,7 +3,8 @@
 import json
 from pathlib import Path
 
-from harness import HOSTS, base_image, contains, ctl, eventually, project, query
+from harness import HOSTS, base_image, project
+from testkit import contains, ctl, eventually, query
 
 base_image()
 project("shop", {"compose.yaml": "services: {web: {build: ., deploy: {replicas: 0}}}", "Dockerfile": "FROM localhost/base\n"})

@@ -2,7 +2,8 @@
 
 import re
 
-from harness import base_image, contains, ctl, edit, project
+from harness import base_image, edit, project
+from testkit import contains, ctl
 
 COMPOSE = """
 x-quick: &quick {deploy: {update_config: {monitor: 0s}}}

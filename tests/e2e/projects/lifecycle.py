@@ -2,20 +2,8 @@
 
 import json
 
-from harness import (
-    base_image,
-    contains,
-    ctl,
-    edit,
-    eventually,
-    https,
-    project,
-    query,
-    requests,
-    run,
-    running,
-    workloads,
-)
+from harness import base_image, edit, https, project, requests, running, workloads
+from testkit import contains, ctl, eventually, query, run
 
 COMPOSE = """
 x-quick: &quick {update_config: {monitor: 0s}}

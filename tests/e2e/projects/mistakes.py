@@ -3,7 +3,8 @@
 import os
 
 from cluster import import_busybox, step
-from harness import contains, ctl, project, run
+from harness import project
+from testkit import contains, ctl, run
 
 COMPOSE = """
 services:

@@ -3,7 +3,8 @@
 import subprocess
 
 from cluster import REPOSITORY, import_busybox, import_images, step
-from harness import ROOT, contains, ctl, edit, project, query, run
+from harness import ROOT, edit, project
+from testkit import contains, ctl, query, run
 
 COMPOSE = """
 services:

@@ -2,7 +2,8 @@
 
 import re
 
-from harness import HOSTS, base_image, ctl, edit, eventually, project, query, running
+from harness import HOSTS, base_image, edit, project, running
+from testkit import ctl, eventually, query
 
 COMPOSE = """
 x-app: &app {stop_grace_period: 1s, deploy: {update_config: {monitor: 0s}}}

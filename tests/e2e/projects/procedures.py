@@ -4,7 +4,7 @@ import re
 import shlex
 from pathlib import Path
 
-from harness import contains, ctl, eventually, query, run
+from testkit import contains, ctl, eventually, query, run
 
 URL = "http://127.0.0.1:8000"
 PAGE = (Path(__file__).parents[3] / "docs/guides/operations/procedures.md").read_text()

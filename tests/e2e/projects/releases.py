@@ -3,17 +3,8 @@
 import signal
 import subprocess
 
-from harness import (
-    base_image,
-    contains,
-    ctl,
-    edit,
-    eventually,
-    project,
-    query,
-    requests,
-    run,
-)
+from harness import base_image, edit, project, requests
+from testkit import contains, ctl, eventually, query, run
 
 COMPOSE = """
 x-app: &app {build: ., environment: {VERSION: v1}, stop_grace_period: 1s}

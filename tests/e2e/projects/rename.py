@@ -1,6 +1,7 @@
 """A renamed database never runs beside its predecessor, whether its data is in a volume or in a bind mount."""
 
-from harness import base_image, contains, ctl, edit, eventually, project
+from harness import base_image, edit, project
+from testkit import contains, ctl, eventually
 
 # Each database holds a lock for as long as it runs, and takes two seconds to shut down.
 DATABASE = """

@@ -4,18 +4,8 @@ import re
 from pathlib import Path
 
 from cluster import step
-from harness import (
-    base_image,
-    contains,
-    ctl,
-    edit,
-    eventually,
-    project,
-    query,
-    requests,
-    run,
-    workloads,
-)
+from harness import base_image, edit, project, requests, workloads
+from testkit import contains, ctl, eventually, query, run
 from web_acl import block_with_web_acl
 
 PAGE = (Path(__file__).parents[3] / "docs/guides/routing.md").read_text()

@@ -3,20 +3,8 @@
 import os
 import sys
 
-from harness import (
-    HOSTS,
-    base_image,
-    contains,
-    ctl,
-    edit,
-    eventually,
-    outside,
-    project,
-    query,
-    run,
-    running,
-    workloads,
-)
+from harness import HOSTS, base_image, edit, outside, project, running, workloads
+from testkit import contains, ctl, eventually, query, run
 
 FIRST, SECOND, OUTSIDER = (host["address"] for host in HOSTS)
 COMPOSE = """

@@ -1,6 +1,7 @@
 """Services that outgrow their size: throttling shows and scales, and only memory that is no cache counts as excess."""
 
-from harness import base_image, contains, ctl, eventually, project, query
+from harness import base_image, project
+from testkit import contains, ctl, eventually, query
 
 COMPOSE = """
 x-app: &app {build: ., stop_grace_period: 1s, deploy: {update_config: {monitor: 0s}}}

@@ -8,20 +8,8 @@ import shutil
 from pathlib import Path
 
 from cluster import import_images, step
-from harness import (
-    HOSTS,
-    ROOT,
-    contains,
-    ctl,
-    edit,
-    eventually,
-    https,
-    isolate_builders,
-    project,
-    query,
-    requests,
-    run,
-)
+from harness import HOSTS, ROOT, edit, https, isolate_builders, project, requests
+from testkit import contains, ctl, eventually, query, run
 
 PAGE = (Path(__file__).parents[3] / "docs/guides/environments.md").read_text()
 ARCHIVES = dict(json.loads(os.environ["ARCHIVES"]))

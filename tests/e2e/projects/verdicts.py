@@ -1,15 +1,7 @@
 """`ctl ps`, `ctl why`, `ctl status` and `ctl task list` agree. The console shows the problems of `ctl status`."""
 
-from harness import (
-    base_image,
-    contains,
-    ctl,
-    edit,
-    eventually,
-    project,
-    query,
-    workloads,
-)
+from harness import base_image, edit, project, workloads
+from testkit import contains, ctl, eventually, query
 
 COMPOSE = """
 x-app: &app {build: ., restart: always, stop_grace_period: 1s, deploy: {update_config: {monitor: 0s}}}

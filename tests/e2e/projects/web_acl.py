@@ -1,7 +1,7 @@
 """Attaches a web ACL, which only the AWS API can do."""
 
 import boto3
-from harness import query
+from testkit import query
 
 
 def block_with_web_acl(balancer, address):

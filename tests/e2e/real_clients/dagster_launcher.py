@@ -11,13 +11,13 @@ from harness import (
     describe,
     ec2,
     ecs,
-    eventually,
     network,
     register,
     start,
     task_role,
     wait_for_success,
 )
+from testkit import eventually
 
 home = Path("dagster").resolve()
 home.mkdir()
@@ -46,7 +46,7 @@ configuration = network()
 wait_for_success(start(definition, networkConfiguration=configuration))
 
 [run] = ecs.list_tasks()["taskArns"]
-eventually("the run to start", lambda: describe(run)["lastStatus"] == "RUNNING")
+eventually(lambda: describe(run)["lastStatus"] == "RUNNING", 180, description="the run to start")
 details = {detail["name"]: detail["value"] for detail in describe(run)["attachments"][0]["details"]}
 [interface] = ec2.describe_network_interfaces(NetworkInterfaceIds=[details["networkInterfaceId"]])["NetworkInterfaces"]
 inherited = {"subnets": [interface["SubnetId"]], "securityGroups": [group["GroupId"] for group in interface["Groups"]]}

@@ -4,7 +4,8 @@ import os
 import pty
 import subprocess
 
-from harness import container, describe, eventually, register, start
+from harness import container, describe, register, start
+from testkit import eventually
 
 SESSIONS = 31
 
@@ -22,7 +23,7 @@ def session(command, typed=""):
 
 
 task = start(register("idle", container(["sleep", "infinity"])), enableExecuteCommand=True)
-eventually("the task to run", lambda: describe(task)["lastStatus"] == "RUNNING")
+eventually(lambda: describe(task)["lastStatus"] == "RUNNING", 180, description="the task to run")
 failures = [output for number in range(SESSIONS) if f"<{number}>" not in (output := session(f"printf '<%s>' {number}"))]
 assert not failures, f"{len(failures)} of {SESSIONS} sessions failed, the first with: {failures[0]}"
 

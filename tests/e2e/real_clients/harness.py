@@ -9,10 +9,10 @@ import platform
 import subprocess
 import sys
 import tarfile
-import time
 from pathlib import Path
 
 import boto3
+from testkit import eventually, query
 
 HERE = Path(__file__).resolve().parent
 CLIENTS = Path(sys.prefix).resolve()
@@ -26,21 +26,12 @@ MOUNTS = [{"sourceVolume": name, "containerPath": path, "readOnly": True} for na
 
 for variable in [name for name in os.environ if name.startswith("AWS_") or name.lower().endswith("_proxy")]:
     del os.environ[variable]
-os.environ.update(json.loads(subprocess.check_output(["ctl", "aws", "env", "-o", "json"])), AWS_EC2_METADATA_DISABLED="true")
+os.environ.update(query("aws env"), AWS_EC2_METADATA_DISABLED="true")
 os.environ["PATH"] = f"{CLIENTS}/bin:{CLIENTS.parent}/conda/bin:{os.environ['PATH']}"
 # The clients are installed without bytecode, and some start dozens of times.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 REGION = os.environ["AWS_REGION"]
 ecs, ec2, iam, logs = map(boto3.client, ("ecs", "ec2", "iam", "logs"))
-
-
-def eventually(what, condition, seconds=180):
-    """Returns the first result of `condition` that is true."""
-    deadline = time.monotonic() + seconds
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.3)
-    return result
 
 
 def tar(files, links=()):
@@ -153,7 +144,7 @@ def messages(group, name):
 
 def wait_for_success(arn):
     """Waits for a task to exit with code 0, and returns its log."""
-    eventually("the task to stop", lambda: describe(arn)["lastStatus"] == "STOPPED", 600)
+    eventually(lambda: describe(arn)["lastStatus"] == "STOPPED", 600, description="the task to stop")
     task, lines = describe(arn), messages(LOG_GROUP, stream(arn))
     assert task["containers"][0].get("exitCode") == 0, "\n".join([task["stoppedReason"], *lines])
     return lines
@@ -169,7 +160,7 @@ def wait_until_stable(service):
         deployments = ecs.describe_services(services=[service])["services"][0]["deployments"]
         return [deployment["rolloutState"] for deployment in deployments] == ["COMPLETED"]
 
-    eventually(f"service {service} to become stable", stable)
+    eventually(stable, 180, description=f"service {service} to become stable")
 
 
 def get(url, host="localhost"):

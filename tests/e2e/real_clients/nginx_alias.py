@@ -7,13 +7,13 @@ from harness import (
     container,
     describe,
     ecs,
-    eventually,
     get,
     network,
     register,
     wait_until_stable,
     web_server,
 )
+from testkit import eventually
 
 NETWORK = network()
 
@@ -34,7 +34,7 @@ boto3.client("servicediscovery").create_http_namespace(Name="shop")
 backend = create_service("backend", web_server("v1"), services=[{"portName": "http", "clientAliases": [{"dnsName": "api", "port": 8080}]}])
 proxy = create_service("proxy", container(["nginx", "-e", "stderr", "-c", f"{HERE}/in_task/nginx.conf"], healthCheck=HEALTH_CHECK))
 url = f"http://{describe(proxy)['containers'][0]['networkInterfaces'][0]['privateIpv4Address']}:8080/"
-eventually("the first response", lambda: get(url) == "v1")
+eventually(lambda: get(url) == "v1", 180, description="the first response")
 
 
 def old_task_stopped():
@@ -44,7 +44,7 @@ def old_task_stopped():
 
 
 ecs.update_service(service="backend", taskDefinition=register("backend", web_server("v2"), networkMode="awsvpc"))
-eventually("the old task to stop", old_task_stopped)
+eventually(old_task_stopped, 180, description="the old task to stop")
 responses = {get(url) for _ in range(10)}
 assert responses == {"v2"}, responses
 assert describe(proxy)["lastStatus"] == "RUNNING"

@@ -1,6 +1,7 @@
 """A pipeline deploys with boto3, and takes its result from the newest service deployment."""
 
-from harness import container, ecs, eventually, register, wait_until_stable, web_server
+from harness import container, ecs, register, wait_until_stable, web_server
+from testkit import eventually
 
 
 def newest_if_finished():
@@ -11,7 +12,7 @@ def newest_if_finished():
 
 def deploy(definition):
     ecs.update_service(service="web", taskDefinition=definition)
-    return eventually("the deployment to finish", newest_if_finished)
+    return eventually(newest_if_finished, 180, description="the deployment to finish")
 
 
 def task_definition(revision):

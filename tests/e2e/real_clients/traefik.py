@@ -1,6 +1,7 @@
 """Traefik's ECS provider discovers bridge and awsvpc tasks in two clusters, and follows their deployments."""
 
-from harness import REGION, ecs, eventually, get, network, register, running, web_server
+from harness import REGION, ecs, get, network, register, running, web_server
+from testkit import eventually
 
 TRAEFIK = [
     "traefik",
@@ -20,7 +21,7 @@ def release(mode, version):
 
 
 def wait_for(mode, text):
-    eventually(f"{mode}.test to respond with {text}", lambda: text in get("http://127.0.0.1:8000/", f"{mode}.test"))
+    eventually(lambda: text in get("http://127.0.0.1:8000/", f"{mode}.test"), 180, description=f"{mode}.test to respond with {text}")
 
 
 ecs.create_cluster(clusterName="shop")

@@ -5,7 +5,7 @@ import json
 from pathlib import Path
 
 from cluster import start, step
-from harness import HOSTS, ROOT, contains, ctl, edit, run
+from harness import HOSTS, ROOT, edit
 from recipe import (
     FILE,
     create,
@@ -15,6 +15,7 @@ from recipe import (
     sql,
     wait_for_standbys,
 )
+from testkit import contains, ctl, run
 
 create(replicas=3)
 address, certificate = HOSTS[0]["address"], "roadstead.d/postgres/db/bucket.pem"

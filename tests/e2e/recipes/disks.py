@@ -5,7 +5,7 @@ import shutil
 import time
 
 from cluster import give_disk, step, volumes_directory
-from harness import contains, ctl, edit, eventually, run
+from harness import edit
 from recipe import (
     FILE,
     admin,
@@ -22,6 +22,7 @@ from recipe import (
     wait_for_problem,
     wait_for_standbys,
 )
+from testkit import contains, ctl, eventually, run
 
 DISK_MIB, SEGMENT_MIB = 1024, 16
 COPYING = "copying the database again"

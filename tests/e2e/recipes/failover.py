@@ -6,7 +6,7 @@ It prints the figures in docs/benchmarks.md. `disaster.py` continues in a new cl
 import json
 
 from cluster import fault, host_of, instance, shell, step, wait_for_agent
-from harness import ROOT, contains, ctl, edit, eventually, run
+from harness import ROOT, edit
 from recipe import (
     FILE,
     admin,
@@ -22,6 +22,7 @@ from recipe import (
     wait_for_backup,
     wait_for_standbys,
 )
+from testkit import contains, ctl, eventually, run
 
 SPARE = 4
 

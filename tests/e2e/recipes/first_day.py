@@ -6,7 +6,7 @@ import shlex
 from pathlib import Path
 
 from cluster import import_images, shell, step
-from harness import contains, ctl, edit, eventually, run
+from harness import edit
 from recipe import (
     ARCHIVES,
     admin,
@@ -17,6 +17,7 @@ from recipe import (
     wait_for_backup,
     wait_for_standbys,
 )
+from testkit import contains, ctl, eventually, run
 
 
 def order():

@@ -3,8 +3,9 @@
 import re
 
 from cluster import import_images, step
-from harness import contains, ctl, edit, eventually, project, run
+from harness import edit, project
 from recipe import CLIENT, FILE, HERE, admin, diagnosis, follow, sql, wait_for_backup
+from testkit import contains, ctl, eventually, run
 
 RDS = """
 services:

@@ -4,7 +4,7 @@ import json
 import os
 
 from cluster import shell, step
-from harness import HOSTS, contains, ctl, edit, eventually, run
+from harness import HOSTS, edit
 from recipe import (
     FILE,
     admin,
@@ -16,6 +16,7 @@ from recipe import (
     wait_for_backup,
     wait_for_problem,
 )
+from testkit import contains, ctl, eventually, run
 
 SOURCE = f"http://{HOSTS[0]['address']}:9000/backups/shop"
 NOT_OWNER = "belongs to another database"

@@ -1,7 +1,7 @@
 """The PostgreSQL recipe's problems reach the shared list without a restart. Then it shrinks to one replica."""
 
 from cluster import give_disk, instance, step, volume, volumes_directory
-from harness import contains, ctl, edit, eventually, run
+from harness import edit
 from recipe import (
     FILE,
     admin,
@@ -18,6 +18,7 @@ from recipe import (
     wait_for_backup,
     wait_for_standbys,
 )
+from testkit import contains, ctl, eventually, run
 
 WARNINGS = ["WAL archive has been stalled", "shop-postgres-1 is more than 30 s behind", "% full", "cannot connect to the bucket"]
 

@@ -11,20 +11,10 @@ import time
 from pathlib import Path
 
 import boto3
-import seaweedfs
 from cluster import REPOSITORY, host_of, import_images, shell, start, step
 from database import Receipts
-from harness import (
-    HOSTS,
-    ROOT,
-    ctl,
-    edit,
-    eventually,
-    isolate_builders,
-    project,
-    query,
-    run,
-)
+from harness import HOSTS, ROOT, edit, isolate_builders, project
+from testkit import ctl, eventually, query, run, seaweedfs
 
 HERE = Path(__file__).parent
 ARCHIVES = dict(json.loads(os.environ["ARCHIVES"]))

@@ -3,7 +3,8 @@
 import json
 
 from cluster import failure, fault, files, import_busybox, shell, start, wait_for_agent
-from harness import contains, ctl, edit, eventually, project, query
+from harness import edit, project
+from testkit import contains, ctl, eventually, query
 
 COMPOSE = """
 x-common: &common {image: "busybox:1", init: true, stop_grace_period: 1s}

@@ -8,7 +8,7 @@ import statistics
 from pathlib import Path
 
 from cluster import on, shell, start, step
-from harness import HOSTS, ROOT, ctl, eventually, run
+from harness import HOSTS, ROOT
 from recipe import (
     ARCHIVES,
     create,
@@ -18,6 +18,7 @@ from recipe import (
     wait_for_backup,
     wait_for_standbys,
 )
+from testkit import ctl, eventually, run
 
 ROUNDS, SECONDS = int(os.environ.get("POSTGRES_ROUNDS", "1")), 10
 IMAGE = ROOT / "image/rootfs"

@@ -1,8 +1,9 @@
 """One request is one trace through the load balancer and the task, and its access log line has the trace's ID."""
 
 from cluster import import_images
-from harness import HOSTS, access_log, ctl, eventually, load_balancer, run
+from harness import HOSTS, access_log, load_balancer
 from recipe import ARCHIVES, diagnosis, django_project
+from testkit import ctl, eventually, run
 
 
 def shows(*parts):

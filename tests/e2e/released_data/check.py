@@ -18,7 +18,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
-from installation import Installation, QueryError, eventually, unpack
+from installation import Installation, QueryError, unpack, wait_for
 
 Answers = dict[str, Any]
 
@@ -116,7 +116,7 @@ def ask_agent(installation: Installation, queries: Iterable[str]) -> Answers:
         return all(container["lastStatus"] == "STOPPED" for task in described for container in task["containers"])
 
     with installation.agent(have_stopped):
-        eventually("answers from the agent", lambda: [installation.query(query) for query in queries])
+        wait_for("answers from the agent", lambda: [installation.query(query) for query in queries])
         return ask(installation, queries)
 
 

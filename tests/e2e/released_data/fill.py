@@ -14,7 +14,7 @@ import threading
 from pathlib import Path
 from typing import Any
 
-from installation import CENTURY, Installation, eventually
+from installation import CENTURY, Installation, wait_for
 
 IMAGE = "localhost/busybox:1"
 PROVIDER_PORT = 9443
@@ -122,7 +122,7 @@ def register(host: Installation, family: str, script: str, container: dict[str, 
 
 def run_to_completion(host: Installation, family: str) -> str:
     arn = host.json(f"task run --task-definition {family} --started-by fixture")["tasks"][0]["taskArn"]
-    eventually(family, lambda: host.json(f"task describe {arn}")["tasks"][0]["lastStatus"] == "STOPPED")
+    wait_for(family, lambda: host.json(f"task describe {arn}")["tasks"][0]["lastStatus"] == "STOPPED")
     return arn
 
 
@@ -131,7 +131,7 @@ def wait_for_web(host: Installation) -> None:
         [service] = host.json("service describe web")["services"]
         return [deployment["rolloutState"] for deployment in service["deployments"]] == ["COMPLETED"] and service["runningCount"] == 2
 
-    eventually("the service", is_steady)
+    wait_for("the service", is_steady)
 
 
 def fill_0_1_0(host: Installation) -> dict[str, list[str]]:
@@ -198,7 +198,7 @@ def fill_0_2_0(host: Installation) -> dict[str, list[str]]:
         operator provider --issuer {PROVIDER} --client-id roadstead --client-secret-file client-secret
         console
     """)
-    eventually("the first backup", lambda: "lastBackup" in host.ctl("--output json status"))
+    wait_for("the first backup", lambda: "lastBackup" in host.ctl("--output json status"))
     wait_for_web(host)
     queries["lb"].append("dns www.shop.example")
     queries["server"] += [
@@ -254,7 +254,7 @@ def fill_tasks(host: Installation, role: str) -> None:
     volume = {"name": "data", "dockerVolumeConfiguration": {"scope": "shared", "autoprovision": True}}
     register(host, "writer", "echo $GREETING $COLOUR >/data/file; echo written", container, volumes=[volume], taskRoleArn=role, tags=ECS_TAGS)
     run_to_completion(host, "writer")
-    eventually("the server's copy of the log", lambda: any(b"written" in log.read_bytes() for log in host.directory.glob("server/logs/*/writer/0*")))
+    wait_for("the server's copy of the log", lambda: any(b"written" in log.read_bytes() for log in host.directory.glob("server/logs/*/writer/0*")))
     group = {"autoScalingGroupArn": "arn:aws:autoscaling:us-east-1:000000000000:autoScalingGroup:1:autoScalingGroupName/spot"}
     host.aws("ecs", "create_capacity_provider", name="spot", autoScalingGroupProvider=group, tags=ECS_TAGS)
     strategy = [{"capacityProvider": "spot", "weight": 2, "base": 1}]

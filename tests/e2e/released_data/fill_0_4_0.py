@@ -5,7 +5,7 @@ import json
 import fill
 import fill_0_3_0
 from fill import IMAGE
-from installation import Installation, eventually
+from installation import Installation, wait_for
 
 COMPOSE = f"""
 x-roadstead: {{generate: [PASSWORD]}}
@@ -70,5 +70,5 @@ def express(host: Installation) -> list[str]:
     def is_deployed() -> bool:
         return host.json("service describe express")["services"][0]["deployments"][0]["rolloutState"] == "COMPLETED"
 
-    eventually("the Express service", is_deployed)
+    wait_for("the Express service", is_deployed)
     return [f"ecs DescribeExpressGatewayService {json.dumps({'serviceArn': arn})}"]

@@ -5,7 +5,7 @@ import json
 import fill
 import fill_0_4_0
 from fill import IMAGE, TAGS
-from installation import Installation, eventually
+from installation import Installation, wait_for
 from queries import aws
 
 COMPOSE = f"""
@@ -61,11 +61,11 @@ def template(value: str) -> str:
 def stack(host: Installation) -> list[str]:
     name = {"StackName": "settings"}
     host.aws("cloudformation", "create_stack", **name, TemplateBody=template("first"), Tags=TAGS)
-    eventually("the stack", lambda: host.aws("cloudformation", "describe_stacks", **name)["Stacks"][0]["StackStatus"] == "CREATE_COMPLETE")
+    wait_for("the stack", lambda: host.aws("cloudformation", "describe_stacks", **name)["Stacks"][0]["StackStatus"] == "CREATE_COMPLETE")
 
     change_set = {**name, "ChangeSetName": "pending"}
     host.aws("cloudformation", "create_change_set", **change_set, TemplateBody=template("second"))
-    eventually("the change set", lambda: host.aws("cloudformation", "describe_change_set", **change_set)["Status"] == "CREATE_COMPLETE")
+    wait_for("the change set", lambda: host.aws("cloudformation", "describe_change_set", **change_set)["Status"] == "CREATE_COMPLETE")
 
     operations = ("describe_stacks", "describe_stack_resources", "describe_stack_events", "get_template")
     return [

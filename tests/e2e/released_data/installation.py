@@ -12,7 +12,6 @@ import socket
 import ssl
 import subprocess
 import tarfile
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, ClassVar, TypeVar
@@ -23,6 +22,7 @@ from botocore.awsrequest import AWSRequest
 from botocore.config import Config
 from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
+from testkit import eventually
 
 T = TypeVar("T")
 
@@ -36,19 +36,9 @@ class QueryError(Exception):
     """A command or a request failed."""
 
 
-def eventually(what: str, probe: Callable[[], T]) -> T:
+def wait_for(description: str, probe: Callable[[], T]) -> T:
     """Polls until `probe` returns a true value. A query that fails is retried."""
-    deadline = time.monotonic() + TIMEOUT_SECONDS
-    while True:
-        try:
-            if result := probe():
-                return result
-            last = repr(result)
-        except (QueryError, OSError) as error:
-            last = str(error)
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"timed out waiting for {what}: {last}")
-        time.sleep(0.05)
+    return eventually(probe, TIMEOUT_SECONDS, description=description, interval=0.05, retry_on=(QueryError, OSError))
 
 
 def unpack(archive: Path, directory: Path) -> None:
@@ -180,7 +170,7 @@ class Installation:
                 [self.binary, command, *shlex.split(flags)], env=self.environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output
             )
         try:
-            eventually(f"ctl {command}", lambda: process.poll() is not None or is_ready())
+            wait_for(f"ctl {command}", lambda: process.poll() is not None or is_ready())
             if process.poll() is not None:
                 raise RuntimeError(f"ctl {command} exited with code {process.returncode} at startup")
             yield

@@ -12,7 +12,7 @@ import check
 import fill
 import fill_0_5_0
 import queries
-from installation import Installation, QueryError, eventually, unpack
+from installation import Installation, QueryError, unpack, wait_for
 
 # The newest release. The next one gets a module whose `everything` extends this one's.
 VERSION = "0.5.0"
@@ -77,7 +77,7 @@ def store(host: Installation, archive: Path) -> dict[str, list[str]]:
             by_role["server"] += queries.of_0_3_0(host)
     # A server of this size has not taken a snapshot yet.
     with host.server("--snapshot-after 10"):
-        eventually("a snapshot", (host.directory / "server/snapshot").exists)
+        wait_for("a snapshot", (host.directory / "server/snapshot").exists)
     store_rotated_copy(host)
     names = ["server", "rotated/server", "lb", "access-key.json"]
     command = ["tar", "--create", "--use-compress-program=gzip -9n", "--sort=name", "--numeric-owner", "--exclude=ctl.pid", "--file", archive]

@@ -23,4 +23,5 @@ mount --bind /run/resolv.conf /etc/resolv.conf
 
 # Record with the boto3 that tests/setup.sh pins, because another version parses other fields than the check does.
 here=$(dirname "$0")
+export PYTHONPATH=$here/../../python
 exec "$here/../../../target/python/bin/python" -B "$here/record.py" "$@"

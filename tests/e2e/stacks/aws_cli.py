@@ -8,7 +8,8 @@ from pathlib import Path
 import boto3
 from botocore.exceptions import ClientError
 from cfnlint.schema import PROVIDER_SCHEMA_MANAGER
-from harness import ROOT, cloudformation, eventually, output, run, stack
+from harness import ROOT, cloudformation, output, run, stack
+from testkit import eventually
 
 CHILD = """\ufeffParameters:
   Greeting: {Type: String}
@@ -108,7 +109,7 @@ def nested_stack():
 
     identifier = stack("nested")["StackId"]
     run("aws cloudformation delete-stack --stack-name nested")
-    eventually("the deletion", lambda: stack(identifier)["StackStatus"] == "DELETE_COMPLETE")
+    eventually(lambda: stack(identifier)["StackStatus"] == "DELETE_COMPLETE", 120, description="the deletion")
     assert not cloudformation.describe_stacks()["Stacks"]
 
 
@@ -119,7 +120,7 @@ def bindings():
 
     with subprocess.Popen(["moto_server", "--port", "5000"], stderr=subprocess.DEVNULL) as mock:
         try:
-            eventually("the mock", lambda: run(f"curl --silent --output /dev/null {endpoint} && echo up", code=None))
+            eventually(lambda: run(f"curl --silent --output /dev/null {endpoint} && echo up", code=None), 120, description="the mock")
             aws = boto3.client("cloudformation", endpoint_url=endpoint)
             aws.create_stack(StackName="mixed", TemplateBody=json.dumps(MIXED), Capabilities=["CAPABILITY_IAM"])
             expected = aws.describe_stacks(StackName="mixed")["Stacks"][0]["Outputs"]

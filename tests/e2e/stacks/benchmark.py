@@ -5,7 +5,8 @@ import statistics
 import time
 from pathlib import Path
 
-from harness import cdk, cloudformation, ecs, eventually, stack, write_image
+from harness import cdk, cloudformation, ecs, stack, write_image
+from testkit import eventually
 
 ROUNDS = 3
 
@@ -13,7 +14,7 @@ ROUNDS = 3
 def timed(start, is_done):
     began = time.monotonic()
     start()
-    eventually("the end of a round", is_done)
+    eventually(is_done, 120, description="the end of a round")
     return time.monotonic() - began
 
 
@@ -35,7 +36,7 @@ def service_alone():
     fields = ("taskDefinition", "desiredCount", "loadBalancers", "networkConfiguration", "healthCheckGracePeriodSeconds", "launchType")
     request = {field: describe()[field] for field in fields}
     ecs.delete_service(cluster=cluster, service=name, force=True)
-    eventually("the service's deletion", lambda: describe()["status"] == "INACTIVE")
+    eventually(lambda: describe()["status"] == "INACTIVE", 120, description="the service's deletion")
 
     return timed(
         lambda: ecs.create_service(cluster=cluster, serviceName=name, **request),
@@ -53,7 +54,7 @@ stacks, services = [], []
 for _ in range(ROUNDS):
     identifier = stack("Web")["StackId"]
     cloudformation.delete_stack(StackName="Web")
-    eventually("the stack's deletion", lambda identifier=identifier: stack(identifier)["StackStatus"] == "DELETE_COMPLETE")
+    eventually(lambda identifier=identifier: stack(identifier)["StackStatus"] == "DELETE_COMPLETE", 120, description="the stack's deletion")
 
     stacks.append(timed(create_stack, lambda: stack("Web")["StackStatus"] == "CREATE_COMPLETE"))
     services.append(service_alone())

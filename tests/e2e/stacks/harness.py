@@ -3,7 +3,6 @@
 import atexit
 import contextlib
 import http.client
-import json
 import os
 import shutil
 import subprocess
@@ -12,6 +11,7 @@ import time
 from pathlib import Path
 
 import boto3
+from testkit import eventually, query
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
@@ -25,14 +25,6 @@ def run(command, code=0):
     return result.stdout
 
 
-def eventually(what, condition, seconds=120):
-    deadline = time.monotonic() + seconds
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.1)
-    return result
-
-
 def start_docker():
     socket = Path.cwd() / "docker.sock"
     os.environ.update(DOCKER_HOST=f"unix://{socket}", DOCKER_BUILDKIT="0")
@@ -40,7 +32,7 @@ def start_docker():
     with Path("dockerd.log").open("w") as log:
         daemon = subprocess.Popen(f"dockerd {options} --storage-driver vfs --bridge none --iptables=false".split(), stdout=log, stderr=log)
     atexit.register(lambda: (daemon.terminate(), daemon.wait()))
-    eventually("Docker", lambda: "Server Version" in run("docker info", code=None))
+    eventually(lambda: "Server Version" in run("docker info", code=None), 120, description="Docker")
 
 
 def write_image(version, command='["/sample-service", "--port", "80"]'):
@@ -136,7 +128,7 @@ def inventory():
 
 for variable in [name for name in os.environ if name.startswith("AWS_") or name.lower().endswith("_proxy")]:
     del os.environ[variable]
-os.environ.update(json.loads(run("ctl aws env -o json")))
+os.environ.update(query("aws env"))
 os.environ["PATH"] = f"{MODULES}/.bin:{ROOT}/target/python/bin:{os.environ['PATH']}"
 
 Path("/etc/docker").mkdir(exist_ok=True)

@@ -7,7 +7,6 @@ from harness import (
     cdk,
     ecs,
     events,
-    eventually,
     get,
     inventory,
     output,
@@ -16,6 +15,7 @@ from harness import (
     traffic,
     write_image,
 )
+from testkit import eventually
 
 DEPLOY = "deploy -c stack=Web --require-approval never"
 
@@ -59,7 +59,7 @@ with traffic(host) as answers:
 
     write_image("v3")
     assert "hotswapped" in cdk(f"{DEPLOY} --hotswap")
-    eventually("the swapped version", lambda: all(get(host).startswith("v3 ") for _ in range(10)))
+    eventually(lambda: all(get(host).startswith("v3 ") for _ in range(10)), 120, description="the swapped version")
     assert stack("Web")["StackStatus"] == "UPDATE_ROLLBACK_COMPLETE"
 
 assert {answer.split()[0] for answer in answers} == {"v1", "v2", "v3"}

@@ -6,17 +6,8 @@ import re
 from pathlib import Path
 
 import boto3
-from harness import (
-    ADDRESS,
-    cdk,
-    ecs,
-    eventually,
-    get,
-    inventory,
-    output,
-    run,
-    write_image,
-)
+from harness import ADDRESS, cdk, ecs, get, inventory, output, run, write_image
+from testkit import eventually
 
 write_image("v1")
 # A function's code is far above the size limit of staged files.
@@ -43,7 +34,7 @@ for kind in ("Fargate", "Ec2"):
     assert get(output(kind, "ApplicationLoadBalancerDNS")).startswith("v1 ")
     assert get(output(kind, "NetworkLoadBalancerDNS"), 8081).startswith("v1 ")
     cluster = output(kind, "ClusterName")
-    eventually("a scheduled run", lambda cluster=cluster: 0 in scheduled_exit_codes(cluster))
+    eventually(lambda cluster=cluster: 0 in scheduled_exit_codes(cluster), 120, description="a scheduled run")
 
     # The repository's custom resource must delete this image first.
     run(f"docker build --quiet --tag {ADDRESS}/images:1 app && ctl registry login && docker push {ADDRESS}/images:1")

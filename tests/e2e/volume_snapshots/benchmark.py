@@ -11,7 +11,8 @@ from pathlib import Path
 
 from cluster import fault, files, give_disk, host_of, instance, shell, snapshot
 from database import check, deploy, load, sql
-from harness import ROOT, ctl, run
+from harness import ROOT
+from testkit import ctl, run
 
 SCALES = [int(scale) for scale in os.environ.get("VOLUME_SCALES", "2").split()]
 ROUNDS = range(int(os.environ.get("VOLUME_ROUNDS", "1")))

@@ -4,7 +4,6 @@ import json
 import os
 
 import boto3
-import seaweedfs
 from cluster import (
     fault,
     host_of,
@@ -16,7 +15,8 @@ from cluster import (
     wait_for_agent,
     wait_for_health,
 )
-from harness import HOSTS, ROOT, contains, ctl, eventually, project, query, run
+from harness import HOSTS, ROOT, project
+from testkit import contains, ctl, eventually, query, run, seaweedfs
 
 COMPOSE = """
 services:

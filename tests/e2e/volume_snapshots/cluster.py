@@ -8,7 +8,8 @@ import subprocess
 import time
 from pathlib import Path
 
-from harness import HOSTS, ROOT, ctl, eventually, query, run
+from harness import HOSTS, ROOT
+from testkit import ctl, eventually, query, run
 
 REPOSITORY = Path(__file__).parents[3]
 AGENTS = range(len(HOSTS) - 1)

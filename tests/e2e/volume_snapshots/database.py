@@ -10,7 +10,8 @@ import time
 from pathlib import Path
 
 from cluster import import_images, instance, only_on, shell, start
-from harness import ctl, edit, eventually
+from harness import edit
+from testkit import ctl, eventually
 
 
 def deploy(host, memory=512):

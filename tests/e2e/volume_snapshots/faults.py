@@ -23,7 +23,7 @@ from cluster import (
     wait_for_agent,
     wait_for_health,
 )
-from harness import contains, ctl, eventually, query, run
+from testkit import contains, ctl, eventually, query, run
 
 
 def rewrite_table():

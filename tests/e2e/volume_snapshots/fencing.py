@@ -17,7 +17,7 @@ from cluster import (
     wait_for_agent,
     wait_for_health,
 )
-from harness import contains, ctl, eventually, run
+from testkit import contains, ctl, eventually, run
 
 
 def responds(host, address):

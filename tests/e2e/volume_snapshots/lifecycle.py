@@ -15,7 +15,7 @@ from cluster import (
     wait_for_agent,
     wait_for_health,
 )
-from harness import contains, ctl, eventually, query, run
+from testkit import contains, ctl, eventually, query, run
 
 give_disk(1, "xfs", "400M")
 start_counter(0, snapshot_before="echo before >/data/hook", snapshot_after="echo after >/data/hook")

@@ -15,7 +15,7 @@ from cluster import (
     wait_for_health,
 )
 from database import check, deploy, load
-from harness import ctl, eventually, run
+from testkit import ctl, eventually, run
 
 give_disk(1, "xfs", "4G")
 deploy(1)

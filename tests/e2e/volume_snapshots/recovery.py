@@ -17,7 +17,8 @@ from cluster import (
     volumes_directory,
     wait_for_agent,
 )
-from harness import HOSTS, contains, ctl, eventually, query, run
+from harness import HOSTS
+from testkit import contains, ctl, eventually, query, run
 
 first, second = (Path(HOSTS[host]["data"]).parent for host in (0, 1))
 key = re.search(r"AGE-SECRET-KEY-1\w+", fault("init_output", 0))[0]

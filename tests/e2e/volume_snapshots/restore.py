@@ -14,7 +14,8 @@ from cluster import (
     wait_for_agent,
     wait_for_health,
 )
-from harness import HOSTS, contains, ctl, eventually, query
+from harness import HOSTS
+from testkit import contains, ctl, eventually, query
 
 PASSPHRASE = "correct horse battery staple"
 

@@ -7,7 +7,7 @@ import re
 import time
 from collections import Counter
 
-from harness import ctl
+from testkit import ctl
 
 # How long a queued job may take to run, and its line to reach the cluster's logs.
 TIMEOUT = 30

@@ -5,7 +5,8 @@ import os
 import tempfile
 
 from cluster import import_images, step
-from harness import ROOT, run
+from harness import ROOT
+from testkit import run
 
 from .application import FOLDER, VERSIONS
 

@@ -8,7 +8,8 @@ import textwrap
 import traceback
 
 from cluster import step
-from harness import CLONE_NEWNS, HOSTS, ROOT, ctl, run
+from harness import CLONE_NEWNS, HOSTS, ROOT
+from testkit import ctl, run
 
 from . import score, tasks
 from .application import DOMAIN

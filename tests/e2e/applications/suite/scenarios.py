@@ -7,7 +7,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import on, step
-from harness import ctl, run
+from testkit import ctl, run
 
 from . import effects, tasks
 from .application import BAD, DOMAIN, FOLDER, MOUNT, NEW, OLD

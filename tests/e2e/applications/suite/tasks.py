@@ -3,7 +3,7 @@
 import math
 import time
 
-from harness import query
+from testkit import eventually, query
 
 # Longer than the default progress timeout of `ctl`.
 TIMEOUT = 900
@@ -14,11 +14,7 @@ stopped = set()
 
 def wait_for(description, condition, timeout=TIMEOUT):
     """Returns the condition's first true value. It polls slowly, because most conditions start `ctl`."""
-    deadline = time.monotonic() + timeout
-    while not (value := condition()):
-        assert time.monotonic() < deadline, f"timed out waiting for {description}"
-        time.sleep(2)
-    return value
+    return eventually(condition, timeout, description=description, interval=2)
 
 
 def arns(flags):

@@ -5,7 +5,8 @@ import shlex
 import shutil
 from string import Template
 
-from harness import ROOT, ctl, query, run
+from harness import ROOT
+from testkit import ctl, query, run
 
 from .application import DOMAIN, FOLDER, MOUNT, OLD
 from .tasks import TIMEOUT

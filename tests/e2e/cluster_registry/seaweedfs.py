@@ -1,1 +1,0 @@
-../projects/seaweedfs.py
