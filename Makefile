@@ -226,7 +226,7 @@ screenshots:
 # Runs each fuzz target whose name contains TEST under libFuzzer, for MINUTES minutes. See tests/fuzz/src/lib.rs. It also runs the load
 # balancer's property tests, with CASES inputs each instead of 256.
 CASES := 200000
-fuzzed := $(addprefix -p roadstead-,agent compose fuzz http1 lb logs scan tests wire) --lib
+fuzzed := $(addprefix -p roadstead-,agent compose fuzz lb logs scan tests wire) --lib
 fuzz:
 	tests/setup.sh build test extended fuzz
 	FUZZ_DIRECTORY=$(CURDIR)/target/fuzz FUZZ_SECONDS=$$((60 * $(or $(MINUTES),10))) PROPTEST_CASES=$(CASES) \

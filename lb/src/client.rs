@@ -1,17 +1,27 @@
 //! Per-connection state shared by a client's requests.
 
+use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::time::Duration;
 
-use http::HeaderValue;
-use roadstead_http1::{Limits, Progress};
+use http::{HeaderValue, StatusCode};
 use rustls::ServerConnection;
+use tokio::time::timeout;
 
 use crate::access_log::Sender;
+use crate::alarm::unless;
+use crate::clock::Limits;
+use crate::progress::Progress;
+use crate::reason::Reason;
 use crate::shared::{OpenListener, Shared};
 use crate::table::ListenerIdentity;
 use crate::tls::{ClientCertificate, Handshake, Negotiated};
+use crate::traffic::{CountedAnswer, ResponseOrigin};
 use crate::upstream::Forwarded;
+
+/// The handshake timeout, which applies even if the client timeout is longer.
+const HANDSHAKE_DEADLINE: Duration = Duration::from_secs(10);
 
 /// A connection that was just accepted.
 #[derive(Debug)]
@@ -21,6 +31,18 @@ pub(crate) struct Accepted {
     pub(crate) listener: Arc<OpenListener>,
     pub(crate) peer: SocketAddr,
     pub(crate) arrival: Arrival,
+}
+
+impl Accepted {
+    /// Applies the handshake timeout to a step that precedes the first request.
+    pub(crate) async fn in_time<T>(
+        &self,
+        step: impl Future<Output = io::Result<T>>,
+    ) -> io::Result<T> {
+        let limit = self.shared.config.client_timeout.min(HANDSHAKE_DEADLINE);
+        let result = unless(|| self.listener.is_closed(), timeout(limit, step)).await;
+        result.ok_or(io::ErrorKind::ConnectionAborted)??
+    }
 }
 
 /// How a connection reached its listener.
@@ -109,6 +131,14 @@ impl Client {
         self.forwarded_for != self.address.to_string()
     }
 
+    /// Counts a request whose head was incomplete or could not be parsed.
+    pub(crate) fn count_rejected_head(&self, status: StatusCode) {
+        let answer = CountedAnswer::new(ResponseOrigin::LoadBalancer, status, Duration::ZERO);
+        let traffic = &self.arrival.listener.traffic;
+        traffic.answered(self.worker, answer);
+        traffic.refused(self.worker, Reason::of_head(status));
+    }
+
     /// Returns the client details forwarded to targets.
     pub(crate) fn forwarded(&self, may_leave: bool) -> Forwarded<'_> {
         Forwarded {
@@ -145,5 +175,13 @@ impl Responder {
             client,
             progress: Arc::new(Progress::new(limits)),
         }
+    }
+
+    /// Returns whether a connection that has had this many requests should take no more.
+    pub(crate) fn should_retire(&self, requests: u64) -> bool {
+        let config = &self.client.shared.config;
+        requests >= config.max_requests_per_connection
+            || self.progress.clock.age() >= config.max_connection_age
+            || !self.client.listener.is_open()
     }
 }

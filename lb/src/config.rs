@@ -4,8 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use roadstead_http1::Limits;
-use roadstead_http1::server::Settings;
+use crate::clock::Limits;
 
 /// How a line of the access log is written.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -47,8 +46,7 @@ pub struct Config {
     pub dns: Option<SocketAddr>,
     /// Assigns trace IDs to every request. By default, client IDs pass through and none are generated.
     pub traces: Option<Traces>,
-    /// The maximum size of a request head. Larger heads get 431, or 414 if the request line alone is too long. Default
-    /// 64 KiB, as in ALB.
+    /// The maximum size of a request head. Larger heads get 431. Default 64 KiB, as in ALB.
     pub max_header_bytes: usize,
     /// The maximum number of concurrent client connections. Further ones wait in the kernel. Default 65,536.
     pub max_connections: usize,
@@ -126,16 +124,6 @@ impl Default for Config {
 }
 
 impl Config {
-    /// Returns the limits of client connections.
-    pub(crate) fn settings(&self) -> Settings {
-        Settings {
-            most_head_bytes: self.max_header_bytes,
-            park_after: self.park_after,
-            most_requests: self.max_requests_per_connection,
-            max_age: self.max_connection_age,
-        }
-    }
-
     /// Returns the client and target timeouts.
     pub(crate) fn limits(&self) -> Limits {
         Limits {

@@ -12,6 +12,8 @@
 //! run                                    startup and shutdown
 //! control  metrics  dns                  applies routing tables and reports; metrics and health endpoints; DNS
 //! worker  udp                            per-core threads that accept connections; UDP listeners
+//! connection                             the source check, the PROXY protocol and TLS of a new connection
+//! http1  http2                           serve clients with hyper and h2
 //! proxy                                  the request pipeline
 //! client  registry                       client connection state; targets and counters that outlive a table
 //! shared                                 state shared by all workers
@@ -24,34 +26,37 @@
 //! counts  traffic                        deployment counters; listener, group and target counters
 //! login                                  OpenID Connect logins and their cookies
 //! balance  waiting  addresses            target selection; request queueing; per-address limits
-//! http2  proxy_protocol  socket          wire protocols and the underlying socket
+//! progress  hop  linger                  the state of a request; hop-by-hop headers; closing without a reset
+//! proxy_protocol  socket                 the PROXY protocol; TCP sockets
 //! handover  session  config              process handover in upgrades; the control plane session; settings
-//! alarm  counter  protocol               task wakeups; a single-writer counter; target protocols
+//! alarm  clock  counter  protocol        task wakeups; timeouts; a single-writer counter; target protocols
 //! reason  trouble  shared_limit          why a request failed; why a table is not applied; a rate limit that hits a whole region
 //! ```
-//!
-//! The `roadstead-http1` crate implements HTTP/1.1 for both clients and targets.
 
 mod access_log;
 mod addresses;
 mod alarm;
 mod balance;
 mod client;
+mod clock;
 mod config;
+mod connection;
 mod control;
 mod counter;
 mod counts;
 mod dns;
 mod handover;
 mod health;
+mod hop;
+mod http1;
 mod http2;
+mod linger;
 mod login;
 mod metrics;
 #[cfg(test)]
-#[allow(dead_code, reason = "of the tests of HTTP/1.1, which need more of it")]
-#[path = "../http1/src/mutation.rs"]
 mod mutation;
 mod probe;
+mod progress;
 mod protocol;
 mod proxy;
 mod proxy_protocol;

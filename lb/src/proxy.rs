@@ -1,7 +1,7 @@
 //! The request pipeline. Start reading here: each step is one call, with a comment that explains it.
 //!
 //! ```text
-//! accept ► check source ► TLS ► read heads                  per connection: `worker`, then `serve`
+//! accept ► check source ► TLS ► read heads                  per connection: `worker`, `connection`, then `http1` or `http2`
 //!                                 │
 //!                                 ▼
 //! select ► begin the log ► admit ► route and pick ► exchange ► respond ► log     per request: `answer`, `forward`
@@ -21,7 +21,7 @@
 //! byte. A request that spent 100 ms at its target may have crashed it, and is not retried on the last healthy target.
 //!
 //! The load balancer generates all other responses: redirects, fixed responses, and errors with ALB's status codes.
-//! `lb/http1` responds to requests whose head it cannot parse.
+//! hyper and h2 respond to requests whose head they cannot parse.
 
 mod admission;
 mod attempt;
@@ -34,249 +34,49 @@ mod pick;
 mod record;
 mod refusal;
 mod rule;
-mod select;
+pub(crate) mod select;
 mod stickiness;
-mod tcp;
+pub(crate) mod tcp;
 mod tried;
 mod tunnel;
 mod turn;
 mod versions;
 
-use std::io;
-use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::sync::OnceLock;
+use std::time::Instant;
 
 use bytes::Bytes;
-use http::{Response, StatusCode, request};
-use http_body::Body as _;
-use roadstead_http1::server::{self, Answer, Listening, Next, Opening, Service, Settings};
-use roadstead_http1::{Progress, ResponseHead};
-use rustls::server::Acceptor;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
-use tokio::time::timeout;
-use tokio_rustls::LazyConfigAcceptor;
-use tokio_rustls::server::TlsStream;
-use tracing::debug;
+use http::{Response, StatusCode, request, response};
 
 use crate::access_log::Entry;
-use crate::alarm::unless;
-use crate::client::{Accepted, Client, Responder};
-use crate::http2::{self, MultiplexedService};
-use crate::proxy_protocol;
-use crate::reason::Reason;
+use crate::client::{Client, Responder};
 use crate::request_body::RequestBody;
-use crate::socket::Socket;
-use crate::table::ClientProtocol;
 use crate::target::Ticket;
-use crate::tls::{HTTP_2, Tls};
-use crate::traffic::{self, ResponseOrigin};
 use crate::upstream::TargetBody;
 use attempt::Attempts;
-use body::ResponseBody;
+pub(crate) use body::{BodyError, ResponseBody};
 use kind::Kind;
 use pick::{Picked, Search, Step};
 use record::Record;
 use refusal::Refusal;
-use tunnel::Tunnel;
+pub(crate) use tunnel::Tunnel;
 
-/// The handshake timeout, which applies even if the client timeout is longer.
-const HANDSHAKE_DEADLINE: Duration = Duration::from_secs(10);
-
-/// Serves a connection until it closes. The worker has already enforced the per-address connection limit.
-pub(crate) async fn serve(mut accepted: Accepted, mut stream: Socket) {
-    // Check source: use the newest table, because the listener may have changed since it was opened.
-    let Some(terms) = terms(&mut accepted, &stream) else {
-        return refuse_connection(&accepted, "its address may not connect");
-    };
-    // With the PROXY protocol, a front proxy supplies the real client address.
-    if terms.proxy_protocol {
-        match Box::pin(in_time(&accepted, proxy_protocol::read(&mut stream))).await {
-            Ok(named) => accepted.peer = named.unwrap_or(accepted.peer),
-            Err(error) => return refuse_connection(&accepted, &error.to_string()),
-        }
-    }
-    // Read heads, after the handshake for HTTPS. Less common branches are boxed to keep this future small.
-    match terms.speaks {
-        ClientProtocol::Http => {
-            let responder = responder(Client::new(accepted, None));
-            converse(responder, stream, Opening::Either).await;
-        }
-        ClientProtocol::Https(tls) => Box::pin(secured(accepted, &tls, stream)).await,
-        ClientProtocol::Tcp(told) => Box::pin(tcp::serve(accepted, stream, told)).await,
-        ClientProtocol::Tls(tls) => Box::pin(tcp::serve_tls(accepted, &tls, stream)).await,
-    }
+/// A response to send to a client.
+#[derive(Debug)]
+pub(crate) struct Reply {
+    pub(crate) head: response::Parts,
+    pub(crate) body: ResponseBody,
+    /// An HTTP/1.1 connection must close, because any further bytes from the client could be misinterpreted.
+    pub(crate) is_last: bool,
+    /// The tunnel that takes over the connection once this response is sent.
+    pub(crate) tunnel: Option<Box<Tunnel>>,
 }
 
-/// Returns the responder of a new HTTP connection, with its listener's idle timeout.
-fn responder(client: Client) -> Responder {
-    let (table, limits) = (client.shared.table.load(), client.shared.limits);
-    let responder = Responder::new(Arc::new(client), limits);
-    if let Some(listener) = select::current(&table, &responder.client) {
-        responder
-            .progress
-            .clock
-            .set_timeout(listener.idle_timeout_seconds);
-    }
-    responder
-}
-
-fn refuse_connection(accepted: &Accepted, why: &str) {
-    debug!(client = %accepted.peer, why, "a connection is refused");
-    let traffic = &accepted.arrival.listener.traffic;
-    traffic.refused_connection(accepted.worker);
-}
-
-/// The listener settings that apply to a new connection.
-struct ConnectionSettings {
-    speaks: ClientProtocol,
-    /// Whether connections start with a PROXY protocol header.
-    proxy_protocol: bool,
-}
-
-/// Returns the settings for a connection, or `None` if its source is not allowed or the listener was just removed.
-fn terms(accepted: &mut Accepted, stream: &Socket) -> Option<ConnectionSettings> {
-    let table = accepted.shared.table.load();
-    select::for_connection(&table, accepted, stream).map(|listener| ConnectionSettings {
-        speaks: listener.speaks.clone(),
-        proxy_protocol: listener.proxy_protocol,
-    })
-}
-
-/// Applies the handshake timeout to a step that precedes the first request.
-async fn in_time<T>(
-    accepted: &Accepted,
-    said: impl Future<Output = io::Result<T>>,
-) -> io::Result<T> {
-    let limit = accepted
-        .shared
-        .config
-        .client_timeout
-        .min(HANDSHAKE_DEADLINE);
-    let said = unless(|| accepted.listener.is_closed(), timeout(limit, said)).await;
-    said.ok_or(io::ErrorKind::ConnectionAborted)??
-}
-
-/// Completes the handshake on a shared port, with the certificates of the listener that the server name selects.
-async fn accept_by_name(accepted: &mut Accepted, stream: Socket) -> io::Result<TlsStream<Socket>> {
-    let hello = LazyConfigAcceptor::new(Acceptor::default(), stream);
-    let started = in_time(accepted, hello).await?;
-    let Some(tls) = select::for_server_name(accepted, started.client_hello().server_name()) else {
-        refuse_connection(accepted, "its address may not connect");
-        return Err(io::ErrorKind::PermissionDenied.into());
-    };
-    Box::pin(in_time(accepted, tls.finish(started))).await
-}
-
-async fn secured(mut accepted: Accepted, tls: &Tls, stream: Socket) {
-    let handshake = if accepted.arrival.is_selected {
-        Box::pin(accept_by_name(&mut accepted, stream)).await
-    } else {
-        in_time(&accepted, tls.accept(stream)).await
-    };
-    let stream = match handshake {
-        Ok(stream) => stream,
-        // Like malformed HTTP, this is not actionable for an operator.
-        Err(error) => {
-            debug!(client = %accepted.peer, error = &error as &dyn std::error::Error, "no handshake");
-            return;
-        }
-    };
-    let session = stream.get_ref().1;
-    let is_http2 = session.alpn_protocol() == Some(HTTP_2);
-    let responder = responder(Client::new(accepted, Some(session)));
-    if is_http2 {
-        http2::serve(responder, stream).await;
-    } else {
-        converse(responder, stream, Opening::Http1).await;
-    }
-}
-
-/// Answers HTTP/1.1 requests until the connection ends or switches to another protocol.
-async fn converse<S>(responder: Responder, stream: S, opening: Opening)
-where
-    S: AsyncRead + AsyncWrite + Unpin,
-{
-    let next = server::serve(&responder, stream, opening).await;
-    if !matches!(next, Next::Nothing) {
-        Box::pin(go_on(responder, next)).await;
-    }
-}
-
-/// Serves a connection that has switched to another protocol.
-async fn go_on<S>(responder: Responder, next: Next<S, Box<Tunnel>>)
-where
-    S: AsyncRead + AsyncWrite + Unpin,
-{
-    match next {
-        Next::Nothing => {}
-        Next::Http2(read, stream) => {
-            // Replay the bytes consumed while detecting HTTP/2.
-            let (reader, writer) = tokio::io::split(stream);
-            let stream = tokio::io::join(AsyncReadExt::chain(&*read, reader), writer);
-            http2::serve(responder, stream).await;
-        }
-        Next::Tunnel(tunnel, mut stream, read) => {
-            // It does not matter how the connection ends: protocols such as WebSocket have a closing message.
-            let _is_whole = tunnel.run(&responder, &mut stream, read, None).await;
-        }
-    }
-}
-
-impl Service for Responder {
-    type RequestBody = RequestBody;
-    type AnswerBody = ResponseBody;
-    type Tunnel = Box<Tunnel>;
-
-    fn progress(&self) -> &Arc<Progress> {
-        &self.progress
-    }
-
-    fn settings(&self) -> &Settings {
-        &self.client.shared.settings
-    }
-
-    fn listening(&self) -> Listening {
-        self.client.listener.listening()
-    }
-
-    /// Closing an idle connection at the reboot could lose a request in transit. HTTP/2 has GOAWAY for that.
-    fn allows_keep_alive(&self) -> bool {
-        !self.client.shared.is_withdrawn()
-    }
-
-    fn answer(
-        &self,
-        head: Box<request::Parts>,
-        body: RequestBody,
-    ) -> impl Future<Output = Reply> + Send {
-        answer(self.clone(), head, body)
-    }
-
-    fn refused(&self, status: StatusCode) {
-        let answer =
-            traffic::CountedAnswer::new(ResponseOrigin::LoadBalancer, status, Duration::ZERO);
-        let (client, traffic) = (&self.client, &self.client.arrival.listener.traffic);
-        traffic.answered(client.worker, answer);
-        traffic.refused(client.worker, Reason::of_head(status));
-    }
-}
-
-impl MultiplexedService for Responder {
-    fn for_one(&self) -> Self {
-        Self::new(Arc::clone(&self.client), self.client.shared.limits)
-    }
-
-    fn alarms(&self) -> u64 {
-        self.client.shared.alarm.times()
-    }
-}
-
-type Reply = Answer<ResponseBody, Box<Tunnel>>;
-
-async fn answer(
+/// Takes a request through the whole pipeline. `body` is `None` if the request has none.
+pub(crate) async fn answer(
     mut responder: Responder,
     mut head: Box<request::Parts>,
-    body: RequestBody,
+    body: Option<RequestBody>,
 ) -> Reply {
     let begun = responder.progress.begin();
     // Select: where listeners share a port, the host name decides whose rules, counters and log line the request gets.
@@ -294,12 +94,8 @@ async fn answer(
     };
     // Respond: relay the target's response, or generate one.
     let mut reply = match forwarded {
-        Ok(TargetAnswer {
-            head,
-            body: TargetBody::Http1(connection),
-            ticket,
-        }) if head.status == StatusCode::SWITCHING_PROTOCOLS => {
-            body::switch(head, connection, ticket, record)
+        Ok(answered) if answered.head.status == StatusCode::SWITCHING_PROTOCOLS => {
+            body::switch(answered, record)
         }
         Ok(answered) => body::relay(answered, record),
         Err(own) => {
@@ -330,7 +126,7 @@ fn begin_entry(client: &Client, head: &mut request::Parts, begun: Instant) -> Op
 async fn forward(
     record: &mut Record,
     mut head: Box<request::Parts>,
-    body: RequestBody,
+    body: Option<RequestBody>,
     begun: Instant,
     new_cookies: &mut Vec<String>,
 ) -> Result<TargetAnswer, LocalResponse> {
@@ -345,7 +141,6 @@ async fn forward(
         headers::asked(&head, responder.client.address),
     );
     let mut search = Search::new(&responder, asked, kind, begun);
-    let body = (!body.is_end_stream()).then_some(body);
     let (filtered_head, application_head) = (OnceLock::new(), OnceLock::new());
     let mut attempts = Attempts::new(&responder, &head, body, kind);
     loop {
@@ -404,7 +199,7 @@ async fn forward(
 
 /// A target's response head and body stream.
 struct TargetAnswer {
-    head: Box<ResponseHead>,
+    head: response::Parts,
     body: TargetBody,
     ticket: Ticket,
 }

@@ -19,7 +19,6 @@ pub(crate) enum Reason {
     MalformedAnswer,
     AnswerTimeout,
     DeregistrationDelay,
-    ProtocolChanged,
     AnswerBrokenOff,
     Stalled,
     ClientClosed,
@@ -30,7 +29,7 @@ pub(crate) enum Reason {
 
 impl Reason {
     /// All variants, in discriminant order.
-    pub(crate) const ALL: [Self; 22] = [
+    pub(crate) const ALL: [Self; 21] = [
         Self::BadRequest,
         Self::TooManyHeaders,
         Self::TooManyProxies,
@@ -46,7 +45,6 @@ impl Reason {
         Self::MalformedAnswer,
         Self::AnswerTimeout,
         Self::DeregistrationDelay,
-        Self::ProtocolChanged,
         Self::AnswerBrokenOff,
         Self::Stalled,
         Self::ClientClosed,
@@ -82,7 +80,6 @@ impl Reason {
             Self::MalformedAnswer => "malformed_answer",
             Self::AnswerTimeout => "answer_timeout",
             Self::DeregistrationDelay => "deregistration_delay",
-            Self::ProtocolChanged => "protocol_changed",
             Self::AnswerBrokenOff => "answer_broken_off",
             Self::Stalled => "stalled",
             Self::ClientClosed => "client_closed",

@@ -1,17 +1,20 @@
 //! The body of a client's request, over HTTP/1.1 or HTTP/2.
 
-use std::pin::Pin;
+mod http1;
+mod http2;
+
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
-use http_body::{Body, Frame, SizeHint};
-use roadstead_http1::server::{BrokenUpload, Upload};
+use http_body::Frame;
 
-use crate::http2::Http2Upload;
+use crate::hop;
+pub(crate) use http1::Http1Upload;
+pub(crate) use http2::Http2Upload;
 
 #[derive(Debug)]
 pub(crate) enum RequestBody {
-    Http1(Upload),
+    Http1(Http1Upload),
     Http2(Http2Upload),
 }
 
@@ -19,54 +22,30 @@ pub(crate) enum RequestBody {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ReceiveError {
     #[error(transparent)]
-    Http1(#[from] BrokenUpload),
+    Http1(#[from] hyper::Error),
     #[error(transparent)]
     Http2(#[from] h2::Error),
 }
 
-impl From<Upload> for RequestBody {
-    fn from(body: Upload) -> Self {
-        Self::Http1(body)
-    }
-}
-
-impl From<Http2Upload> for RequestBody {
-    fn from(body: Http2Upload) -> Self {
-        Self::Http2(body)
-    }
-}
-
-impl Body for RequestBody {
-    type Data = Bytes;
-    type Error = ReceiveError;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
+impl RequestBody {
+    pub(crate) fn poll_frame(
+        &mut self,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, ReceiveError>>> {
-        match &mut *self {
-            Self::Http1(body) => {
-                let frame = ready!(Pin::new(body).poll_frame(cx));
-                Poll::Ready(frame.map(|frame| Ok(frame?)))
-            }
-            Self::Http2(body) => {
-                let frame = ready!(body.poll_frame(cx));
-                Poll::Ready(frame.map(|frame| Ok(frame?)))
-            }
+        let mut frame = match self {
+            Self::Http1(body) => ready!(body.poll_frame(cx)?),
+            Self::Http2(body) => ready!(body.poll_frame(cx)?),
+        };
+        if let Some(trailers) = frame.as_mut().and_then(Frame::trailers_mut) {
+            hop::sanitize_trailers(trailers);
         }
+        Poll::Ready(frame.map(Ok))
     }
 
-    fn is_end_stream(&self) -> bool {
+    pub(crate) fn is_complete(&self) -> bool {
         match self {
-            Self::Http1(body) => body.is_end_stream(),
-            Self::Http2(body) => body.is_end_stream(),
-        }
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        match self {
-            Self::Http1(body) => body.size_hint(),
-            Self::Http2(body) => body.size_hint(),
+            Self::Http1(body) => body.is_complete(),
+            Self::Http2(body) => body.is_complete(),
         }
     }
 }

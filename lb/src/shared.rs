@@ -6,13 +6,12 @@ use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
-use roadstead_http1::Limits;
-use roadstead_http1::server::{Listening, Settings};
 use tokio::sync::{Semaphore, watch};
 
 use crate::access_log::AccessLog;
 use crate::addresses::Connections;
 use crate::alarm::Alarm;
+use crate::clock::Limits;
 use crate::config::Config;
 use crate::handover::Phase;
 use crate::shared_limit::SharedLimit;
@@ -24,8 +23,7 @@ use crate::zones::Zones;
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) config: Config,
-    /// Client connection limits and timeouts, derived from `config`.
-    pub(crate) settings: Settings,
+    /// Client connection timeouts, derived from `config`.
     pub(crate) limits: Limits,
     pub(crate) table: ArcSwap<RoutingTable>,
     pub(crate) zones: ArcSwap<Zones>,
@@ -102,7 +100,6 @@ impl Shared {
         let by_address = Connections::new(config.max_connections_per_address);
         let workers = config.worker_count();
         Self {
-            settings: config.settings(),
             limits: config.limits(),
             by_address: Arc::new(by_address),
             alarm: Alarm::new(workers),
@@ -119,6 +116,15 @@ impl Shared {
             is_withdrawn: AtomicBool::new(false),
         }
     }
+}
+
+/// Whether a listener still accepts requests.
+enum Listening {
+    Open,
+    /// Each connection closes after its next response.
+    Closing,
+    /// Idle connections close too.
+    Closed,
 }
 
 /// One port, open on every worker. Connections to a shared port are counted for its first listener.
@@ -138,20 +144,12 @@ impl OpenListener {
         }
     }
 
-    pub(crate) fn listening(&self) -> Listening {
-        match self.listening.load(Acquire) {
-            open if open == Listening::Open as u8 => Listening::Open,
-            closing if closing == Listening::Closing as u8 => Listening::Closing,
-            _ => Listening::Closed,
-        }
-    }
-
     pub(crate) fn is_open(&self) -> bool {
-        self.listening() == Listening::Open
+        self.listening.load(Acquire) == Listening::Open as u8
     }
 
     pub(crate) fn is_closed(&self) -> bool {
-        self.listening() == Listening::Closed
+        self.listening.load(Acquire) == Listening::Closed as u8
     }
 
     /// Stops accepting, and closes each connection after its next response.

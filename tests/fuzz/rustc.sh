@@ -5,7 +5,7 @@ set -euo pipefail
 
 coverage=(-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-{level=4,inline-8bit-counters,pc-table,trace-compares})
 flags=()
-if [[ " $* " =~ \ --crate-name\ roadstead_(archive|http1|logs|scan|wire)\  ]]; then
+if [[ " $* " =~ \ --crate-name\ roadstead_(archive|logs|scan|wire)\  ]]; then
     flags+=("${coverage[@]}" -Copt-level=1 -Coverflow-checks=on)
 elif [[ " $* " =~ \ --crate-name\ roadstead_(agent|compose|lb)\  && " $* " == *" --test "* ]]; then
     flags+=("${coverage[@]}")

@@ -6,11 +6,12 @@ use std::time::SystemTime;
 
 use bytes::Bytes;
 use h2::{Reason, SendStream};
-use http::header::{CONTENT_LENGTH, DATE};
-use http::{HeaderValue, Response, StatusCode};
+use http::header::{CONNECTION, CONTENT_LENGTH, DATE, UPGRADE};
+use http::{HeaderValue, Response, StatusCode, response};
 use http_body::Body;
-use roadstead_http1::server::AnswerBody;
-use roadstead_http1::{Clock, ResponseHead, Stage};
+
+use crate::clock::{Clock, Stage};
+use crate::proxy::{BodyError, ResponseBody};
 
 /// Why a response was not sent completely.
 #[derive(Debug, thiserror::Error)]
@@ -22,14 +23,18 @@ pub(super) enum Broken {
     #[error("the stream has already ended")]
     Ended,
     #[error("the response was interrupted")]
-    Answer(#[source] Box<dyn std::error::Error + Send + Sync>),
+    Answer(#[source] BodyError),
     #[error("the stream was idle for too long, and the client is not reading")]
     Over,
 }
 
 /// Builds the client's response head, adding `Date` and `Content-Length` (RFC 9110 6.6.1 and 8.6).
-pub(super) fn head(head: ResponseHead, body: &impl Body) -> Response<()> {
-    let mut parts = head.into_parts();
+pub(super) fn head(mut parts: response::Parts, body: &ResponseBody) -> Response<()> {
+    if parts.status == StatusCode::UPGRADE_REQUIRED {
+        // HTTP/2 has neither (RFC 9113 8.2.2 and 8.6).
+        parts.headers.remove(CONNECTION);
+        parts.headers.remove(UPGRADE);
+    }
     // RFC 9110 8.6: a 204 response must not have `Content-Length`.
     if parts.status == StatusCode::NO_CONTENT {
         parts.headers.remove(CONTENT_LENGTH);
@@ -47,26 +52,21 @@ pub(super) fn head(head: ResponseHead, body: &impl Body) -> Response<()> {
     Response::from_parts(parts, ())
 }
 
-/// Builds an interim response for the client.
-pub(super) fn interim(head: ResponseHead) -> Response<()> {
-    Response::from_parts(head.into_parts(), ())
-}
-
 /// A response body being sent.
-pub(super) struct BodySender<'a, B: Body> {
+pub(super) struct BodySender<'a> {
     clock: &'a Clock,
     stream: SendStream<Bytes>,
-    body: B,
+    body: ResponseBody,
     /// Data that waits for room in the client's window.
     waiting: Bytes,
     /// Whether `waiting` is the end of the body.
     is_last: bool,
     /// The body's error, held until the stream is reset.
-    broken: Option<B::Error>,
+    broken: Option<BodyError>,
 }
 
-impl<'a, B: AnswerBody> BodySender<'a, B> {
-    pub(super) fn new(clock: &'a Clock, stream: SendStream<Bytes>, body: B) -> Self {
+impl<'a> BodySender<'a> {
+    pub(super) fn new(clock: &'a Clock, stream: SendStream<Bytes>, body: ResponseBody) -> Self {
         Self {
             clock,
             stream,
@@ -95,7 +95,7 @@ impl<'a, B: AnswerBody> BodySender<'a, B> {
             ready!(self.poll_waiting(cx))?;
             if let Some(error) = self.broken.take() {
                 self.stream.send_reset(reason(&error));
-                return Poll::Ready(Err(Broken::Answer(error.into())));
+                return Poll::Ready(Err(Broken::Answer(error)));
             }
             if self.is_last {
                 return Poll::Ready(Ok(()));

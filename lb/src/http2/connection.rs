@@ -165,11 +165,12 @@ impl KeepAlivePinger {
 mod tests {
     use std::future::poll_fn;
 
-    use roadstead_http1::server::PREFACE;
     use tokio::io::{AsyncWriteExt, DuplexStream, duplex};
     use tokio::time::timeout;
 
     use super::*;
+
+    const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
     /// Waits for the keepalive to time out. `heard` returns the total bytes received.
     async fn silence(server: DuplexStream, heard: impl Fn() -> u64) {

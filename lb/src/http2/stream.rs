@@ -9,17 +9,18 @@ use bytes::Bytes;
 use h2::RecvStream;
 use h2::server::SendResponse;
 use http::Request;
-use http::header::EXPECT;
 use http_body::Body as _;
 use parking_lot::Mutex;
-use roadstead_http1::server::Answer;
-use roadstead_http1::{Due, Progress, Stage, hop};
 use slab::Slab;
 use tracing::debug;
 
-use super::MultiplexedService;
 use super::answer::{self, BodySender, Broken};
-use super::upload::Http2Upload;
+use crate::client::Responder;
+use crate::clock::{Due, Stage};
+use crate::hop;
+use crate::progress::Progress;
+use crate::proxy::{self, Reply};
+use crate::request_body::{Http2Upload, RequestBody};
 
 /// Starts a task for each request, and keeps track of them. All of them run on the connection's thread.
 #[derive(Clone)]
@@ -76,22 +77,20 @@ impl Streams {
     }
 
     /// Starts a task for a request.
-    pub(super) fn begin<V>(
+    pub(super) fn begin(
         &self,
-        service: V,
+        responder: Responder,
         request: Request<RecvStream>,
         respond: SendResponse<Bytes>,
-    ) where
-        V: MultiplexedService,
-    {
+    ) {
         self.connection.clock.touch();
         self.open.lock().begun += 1;
         let streams = self.clone();
         tokio::spawn(async move {
-            let progress = service.progress();
+            let progress = &responder.progress;
             let open = std::future::poll_fn(|cx| Poll::Ready(streams.remember(progress, cx)));
             let _open = open.await;
-            if let Err(error) = answer(&service, request, respond).await {
+            if let Err(error) = answer(&responder, request, respond).await {
                 debug!(
                     error = &error as &dyn std::error::Error,
                     "an answer was not sent"
@@ -122,24 +121,27 @@ impl Drop for StreamGuard<'_> {
         open.tasks.remove(self.place);
         if open.tasks.is_empty() {
             // The connection is now idle, so the client timeout applies.
-            self.streams.connection.clock.end(Instant::now());
+            self.streams.connection.clock.end();
         }
     }
 }
 
-async fn answer<V: MultiplexedService>(
-    service: &V,
+async fn answer(
+    responder: &Responder,
     request: Request<RecvStream>,
     mut respond: SendResponse<Bytes>,
 ) -> Result<(), Broken> {
-    let progress = service.progress();
+    let progress = &responder.progress;
     let (mut head, body) = request.into_parts();
     hop::trim(&mut head.headers);
-    let mut expectations = head.headers.get_all(EXPECT).iter();
-    let waits = expectations.any(|value| hop::expects_continue(value.as_bytes()));
-    let body = Http2Upload::new(body, &head.headers, Arc::clone(progress), waits);
+    let body = Http2Upload::new(body, &head.headers, progress);
+    let waits = body.as_ref().is_some_and(|body| body.waits);
     let answer = {
-        let mut answering = pin!(service.answer(Box::new(head), body.into()));
+        let mut answering = pin!(proxy::answer(
+            responder.clone(),
+            Box::new(head),
+            body.map(RequestBody::Http2)
+        ));
         std::future::poll_fn(|cx| {
             if waits {
                 // If another task takes the body, that task adds the 100 (Continue), and this one must send it.
@@ -148,7 +150,7 @@ async fn answer<V: MultiplexedService>(
             let answered = answering.as_mut().poll(cx);
             for interim in progress.interim.take() {
                 progress.clock.wrote(&Poll::Ready(Ok(0)));
-                if let Err(error) = respond.send_informational(answer::interim(interim)) {
+                if let Err(error) = respond.send_informational(interim) {
                     debug!(
                         error = &error as &dyn std::error::Error,
                         "an interim answer was not sent"
@@ -171,8 +173,8 @@ async fn answer<V: MultiplexedService>(
         })
         .await?
     };
-    let Answer { head, body, .. } = answer;
-    let head = answer::head(*head, &body);
+    let Reply { head, body, .. } = answer;
+    let head = answer::head(head, &body);
     let is_end = body.is_end_stream();
     let stream = respond.send_response(head, is_end)?;
     progress.clock.wrote(&Poll::Ready(Ok(0)));

@@ -1,17 +1,18 @@
 //! Rejects requests that must not be forwarded.
 //!
-//! The HTTP/1.1 parser checks syntax and framing. This module checks the host, which a proxy must not guess, and errors
-//! that h2 lets through.
+//! hyper and h2 check syntax and framing. This module checks the host, which a proxy must not guess, and errors that
+//! they let through.
 
 use http::header::{CONTENT_LENGTH, COOKIE, HOST};
-use http::uri::Authority;
+use http::uri::{Authority, PathAndQuery};
 use http::{HeaderMap, HeaderValue, Method, Version, request};
-use roadstead_http1::hop;
-use roadstead_http1::server::MAX_HEADERS;
 
 use super::refusal::Refusal;
+use crate::hop;
 use crate::upstream::X_FORWARDED_FOR;
 
+/// The maximum number of headers in a request. It is also hyper's limit for HTTP/1.1.
+const MAX_HEADERS: usize = 100;
 /// The maximum number of addresses in `X-Forwarded-For`, as in ALB.
 const MAX_PROXIES: usize = 30;
 
@@ -20,12 +21,13 @@ pub(super) fn check(head: &request::Parts) -> Result<(), Refusal> {
     if head.method == Method::CONNECT {
         return Err(Refusal::Connect);
     }
-    // For HTTP/1.1, this was checked when the head was read.
     if head.version == Version::HTTP_2 {
-        check_path(head)?;
         check_count(&head.headers)?;
         check_length(&head.headers)?;
+    } else if hop::has_other_coding(&head.headers) {
+        return Err(Refusal::TransferCoding);
     }
+    check_path(head)?;
     check_authority(head)?;
     check_host(head)?;
     check_proxies(&head.headers)
@@ -43,14 +45,15 @@ fn check_proxies(headers: &HeaderMap) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// RFC 9113 8.3.1: a path begins with a slash, or is an asterisk.
+/// A path begins with a slash, or is the asterisk of OPTIONS (RFC 9112 3.2 and RFC 9113 8.3.1).
 fn check_path(head: &request::Parts) -> Result<(), Refusal> {
-    match head.uri.path_and_query() {
-        Some(path) if !path.as_str().starts_with(['/', '*']) => {
-            Err(Refusal::BadRequest("the path does not begin with a slash"))
-        }
-        Some(_) | None => Ok(()),
+    let target = head.uri.path_and_query().map_or("", PathAndQuery::as_str);
+    // In the absolute form of HTTP/1.1, a query may follow the host directly.
+    let is_absolute = head.version != Version::HTTP_2 && head.uri.scheme().is_some();
+    if target.starts_with('/') || is_absolute || (target == "*" && head.method == Method::OPTIONS) {
+        return Ok(());
     }
+    Err(Refusal::BadRequest("the path does not begin with a slash"))
 }
 
 /// Cookies count as one header, although HTTP/2 may split them (RFC 9113 8.2.3).

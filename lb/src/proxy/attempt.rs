@@ -1,13 +1,11 @@
 //! Sends a request to successive targets, using their HTTP version.
 
 use std::io;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use http::{Method, request};
-use roadstead_http1::client::{ExchangeError, Outgoing, SendFailure};
-use roadstead_http1::{Clock, body};
 use tokio::time::{sleep, timeout};
 use tracing::debug;
 
@@ -16,10 +14,11 @@ use super::kind::Kind;
 use super::refusal::{Failure, Refusal};
 use super::tried::RetryState;
 use crate::client::Responder;
+use crate::clock::Clock;
 use crate::protocol::Protocol;
 use crate::request_body::RequestBody;
 use crate::target::{Target, Ticket};
-use crate::upstream::{Http2Answer, Http2Connection, Http2Request, TargetBody, connect};
+use crate::upstream::{Reach, ReplayableBody, SendFailure, TargetConnection, TargetRequest};
 
 /// The maximum idle time of a pooled connection used for a request that cannot be retried.
 const MAX_IDLE_WITHOUT_RETRY: Duration = Duration::from_secs(1);
@@ -31,16 +30,7 @@ pub(super) struct Attempts<'a> {
     responder: &'a Responder,
     head: &'a request::Parts,
     kind: Kind,
-    has_body: bool,
-    /// Kept here until the first attempt moves it into `form`.
-    body: Option<RequestBody>,
-    form: Option<Form>,
-}
-
-/// The request, prepared for the target's HTTP version.
-enum Form {
-    Http1(Outgoing<RequestBody>),
-    Http2(Http2Request),
+    body: Option<ReplayableBody>,
 }
 
 impl<'a> Attempts<'a> {
@@ -54,19 +44,17 @@ impl<'a> Attempts<'a> {
             responder,
             head,
             kind,
-            has_body: body.is_some(),
-            body,
-            form: None,
+            body: body.map(ReplayableBody::new),
         }
     }
 
     /// Returns a copy of a request that can be for an asset.
     pub(super) fn repetition(&self) -> Option<Self> {
-        let is_read_only = !self.has_body && matches!(self.head.method, Method::GET | Method::HEAD);
+        let is_read_only =
+            self.body.is_none() && matches!(self.head.method, Method::GET | Method::HEAD);
         is_read_only.then(|| Self::new(self.responder, self.head, None, self.kind))
     }
 
-    /// Must be called before the first attempt.
     pub(super) fn replace_head(&mut self, head: &'a request::Parts) {
         self.head = head;
     }
@@ -78,165 +66,131 @@ impl<'a> Attempts<'a> {
         now: Instant,
         tried: &mut RetryState,
     ) -> Result<Option<TargetAnswer>, Refusal> {
-        let clock = &self.responder.progress.clock;
+        let Responder { client, progress } = self.responder;
         match self.kind {
             // A gRPC call may be silent for any time between two messages. Pings and the kernel find out
             // whether both sides are still there.
-            Kind::Call => clock.stop(),
-            Kind::Http2Post | Kind::Request | Kind::Connection if self.has_body => clock.upload(),
-            Kind::Http2Post | Kind::Request | Kind::Connection => {}
+            Kind::Call => progress.clock.stop(),
+            _ if self.body.is_some() => progress.clock.upload(),
+            _ => {}
         }
-        let protocol = ticket.target().protocol();
-        let (head, client) = (self.head, &self.responder.client);
-        let body = &mut self.body;
-        let form = self.form.get_or_insert_with(|| match protocol {
-            Protocol::Http2 => Form::Http2(Http2Request::new(head, body.take())),
-            Protocol::Http1 => Form::Http1(Outgoing::new(
-                head,
-                body.take(),
-                &client.forwarded(tried.may_leave),
-            )),
-        });
-        match (protocol, form) {
-            (Protocol::Http1, Form::Http1(outgoing)) => {
-                send_http1(self.responder, outgoing, ticket, now, tried).await
-            }
-            (Protocol::Http2, Form::Http2(outgoing)) => {
-                Box::pin(send_http2(self.responder, head, outgoing, ticket, tried)).await
-            }
-            // A new table has changed the protocol of the group, or leads to a group with another one.
-            (Protocol::Http1 | Protocol::Http2, _) => Err(fail(ticket, Failure::Changed)),
-        }
-    }
-}
 
-async fn send_http1(
-    responder: &Responder,
-    outgoing: &mut Outgoing<RequestBody>,
-    ticket: Ticket,
-    now: Instant,
-    tried: &mut RetryState,
-) -> Result<Option<TargetAnswer>, Refusal> {
-    let Responder { client, progress } = responder;
-    let target = ticket.target();
-    // After a reused connection has failed, the others to that target may be broken as well.
-    let reused = if tried.attempts > 0 {
-        None
-    } else {
-        let pool_timeout = client.shared.config.pool_timeout;
-        let age = if outgoing.is_replayable() {
-            pool_timeout
-        } else {
-            pool_timeout.min(MAX_IDLE_WITHOUT_RETRY)
-        };
-        let reused = target.pool().take(client.worker, now, age);
-        reused.filter(|connection| outgoing.is_replayable() || connection.transport_ref().is_open())
-    };
-    let mut connection = match reused {
-        Some(connection) => connection,
-        None => {
-            let connecting = connect(target.address(), target.connector());
+        let target = ticket.target();
+        let connection = match self.reuse(target, now, tried) {
+            Some(connection) => connection,
             // Boxed, because most requests do not need it.
-            match Box::pin(connected(responder, target, tried, connecting)).await {
+            None => match Box::pin(self.connect(target, tried)).await {
                 Ok(Ok(connection)) => connection,
                 Ok(Err(why)) => return Ok(tried.unreachable(ticket, why)),
                 Err(interrupted) => return Err(interrupt(ticket, interrupted)),
-            }
-        }
-    };
-    let mut announce = |interim| progress.interim.add(interim);
-    let sent_at = Instant::now();
-    let sent = connection.send(outgoing, &mut announce);
-    match guard(&progress.clock, target, sent).await {
-        Ok(Ok(head)) => Ok(Some(TargetAnswer {
-            head,
-            body: TargetBody::Http1(connection),
-            ticket,
-        })),
-        // The client aborted its upload and will not read a response. This is not a target failure.
-        Ok(Err(SendFailure {
-            error: ExchangeError::Client(error),
-            ..
-        })) => {
-            debug!(client = %client.address, error = &error as &dyn std::error::Error, "the request is incomplete");
-            Err(Refusal::BadRequest("the request's body is incomplete"))
-        }
-        Ok(Err(failure)) => {
-            debug!(target = %target.address(), error = &failure.error as &dyn std::error::Error, "no answer");
-            let repeatable = outgoing.is_replayable() && !failure.answered;
-            let is_suspect = sent_at.elapsed() >= client.shared.config.crash_suspect_after;
-            let can_advance_step =
-                !failure.sent || (repeatable && tried.may_repeat(target, is_suspect));
-            let why = Failure::from_error(&failure.error);
-            if !can_advance_step {
-                return Err(fail(ticket, why));
-            }
-            tried.give_up(ticket, why);
-            Ok(None)
-        }
-        // The client has stopped sending, so the target cannot answer yet.
-        Err(Interrupted::Expired) if outgoing.waits_for_client() => Err(Refusal::RequestTimeout),
-        Err(interrupted) => Err(interrupt(ticket, interrupted)),
-    }
-}
+            },
+        };
 
-async fn send_http2(
-    responder: &Responder,
-    head: &request::Parts,
-    outgoing: &mut Http2Request,
-    ticket: Ticket,
-    tried: &mut RetryState,
-) -> Result<Option<TargetAnswer>, Refusal> {
-    let Responder { client, progress } = responder;
-    let target = ticket.target();
-    let reused = target.http2_pool().take(client.worker);
-    // After one connection has failed, the others to that target may be broken as well.
-    let mut connection = match reused.filter(|_| tried.attempts == 0 || tried.declined) {
-        Some(connection) => connection,
-        None => {
-            let connecting = Http2Connection::connect(target.address(), target.connector());
-            match connected(responder, target, tried, connecting).await {
-                Ok(Ok(connection)) => {
-                    let pool = target.http2_pool();
-                    pool.share(client.worker, &connection, || target.is_draining());
-                    connection
-                }
-                Ok(Err(why)) => return Ok(tried.unreachable(ticket, why)),
-                Err(interrupted) => return Err(interrupt(ticket, interrupted)),
+        let request = TargetRequest {
+            head: self.head,
+            body: self.body.as_ref(),
+            forwarded: client.forwarded(tried.may_leave),
+            progress,
+        };
+        let sent_at = Instant::now();
+        let result = guard(&progress.clock, target, pin!(connection.send(&request))).await;
+        match result {
+            Ok(Ok((head, body))) => Ok(Some(TargetAnswer { head, body, ticket })),
+            Ok(Err(failure)) => self
+                .recover(ticket, &failure, sent_at, tried)
+                .map(|()| None),
+            // The client has stopped sending, so the target cannot answer yet.
+            Err(Interrupted::Expired) if self.body.iter().any(ReplayableBody::waits_for_client) => {
+                Err(Refusal::RequestTimeout)
             }
+            Err(interrupted) => Err(interrupt(ticket, interrupted)),
         }
-    };
-    let sent_at = Instant::now();
-    let sent = connection.send(outgoing, head, client.forwarded(tried.may_leave));
-    match guard(&progress.clock, target, sent).await {
-        Ok(Ok(response)) => {
-            let (answer, incoming) = response.into_parts();
-            let is_bodiless = head.method == Method::HEAD || body::has_no_body(answer.status);
-            let body = Http2Answer::new(incoming, is_bodiless, outgoing, connection);
-            Ok(Some(TargetAnswer {
-                head: Box::new(answer.into()),
-                body: TargetBody::Http2(Box::new(body)),
-                ticket,
-            }))
+    }
+
+    /// Returns whether the request may be sent again after a target may have acted on it (RFC 9110 9.2.1).
+    fn is_read_only(&self) -> bool {
+        self.head.method.is_safe() && self.body.is_none()
+    }
+
+    /// Returns a pooled connection.
+    fn reuse(&self, target: &Target, now: Instant, tried: &RetryState) -> Option<TargetConnection> {
+        // After one connection has failed, the others to that target may be broken as well.
+        if tried.attempts > 0 && !tried.declined {
+            return None;
         }
-        Ok(Err(failure)) => {
-            debug!(target = %target.address(), error = &failure.error as &dyn std::error::Error, "no answer");
-            if outgoing.broke_off() {
-                return Err(Refusal::BadRequest("the request's body is incomplete"));
+
+        let worker = self.responder.client.worker;
+        let pool_timeout = self.responder.client.shared.config.pool_timeout;
+        let connection = match target.protocol() {
+            Protocol::Http2 => {
+                return target
+                    .http2_pool()
+                    .take(worker)
+                    .map(TargetConnection::Http2);
             }
-            let repeatable = outgoing.is_replayable() && !failure.answered;
-            let is_suspect = sent_at.elapsed() >= client.shared.config.crash_suspect_after;
-            let can_advance_step =
-                failure.untouched || (repeatable && tried.may_repeat(target, is_suspect));
-            if !can_advance_step {
-                return Err(fail(ticket, Failure::Closed));
+            Protocol::Http1 if self.is_read_only() => target.pool().take(worker, now, pool_timeout),
+            Protocol::Http1 => {
+                let age = pool_timeout.min(MAX_IDLE_WITHOUT_RETRY);
+                let mut connection = target.pool().take(worker, now, age)?;
+                connection.is_confirmed_idle().then_some(connection)
             }
-            tried.give_up(ticket, Failure::Closed);
-            tried.declined = failure.untouched;
-            Ok(None)
+        };
+        connection.map(TargetConnection::Http1)
+    }
+
+    async fn connect(
+        &self,
+        target: &Target,
+        tried: &RetryState,
+    ) -> Result<Result<TargetConnection, Failure>, Interrupted> {
+        let connecting =
+            TargetConnection::connect(target.address(), target.connector(), target.protocol());
+        let connection = connected(self.responder, target, tried, connecting).await?;
+        if let Ok(TargetConnection::Http2(connection)) = &connection {
+            let worker = self.responder.client.worker;
+            target
+                .http2_pool()
+                .share(worker, connection, || target.is_draining());
         }
-        Err(Interrupted::Expired) if outgoing.waits_for_client() => Err(Refusal::RequestTimeout),
-        Err(interrupted) => Err(interrupt(ticket, interrupted)),
+        Ok(connection)
+    }
+
+    /// Prepares another attempt after a failure.
+    ///
+    /// # Errors
+    /// Fails if the request must not be sent again.
+    fn recover(
+        &self,
+        ticket: Ticket,
+        failure: &SendFailure,
+        sent_at: Instant,
+        tried: &mut RetryState,
+    ) -> Result<(), Refusal> {
+        let target = ticket.target();
+        debug!(target = %target.address(), error = &failure.error as &dyn std::error::Error, "no answer");
+        // The client aborted its upload. This is not a target failure.
+        if self.body.iter().any(ReplayableBody::broke_off) {
+            return Err(Refusal::BadRequest("the request's body is incomplete"));
+        }
+
+        let is_suspect =
+            sent_at.elapsed() >= self.responder.client.shared.config.crash_suspect_after;
+        let may_retry = match failure.reach {
+            Reach::Unsent | Reach::Declined => self.body.iter().all(ReplayableBody::is_whole),
+            Reach::Sent => self.is_read_only() && tried.may_repeat(target, is_suspect),
+            Reach::Answered => false,
+        };
+        let why = match failure.error.is_malformed() {
+            true => Failure::Malformed,
+            false => Failure::Closed,
+        };
+        if !may_retry {
+            return Err(fail(ticket, why));
+        }
+
+        tried.give_up(ticket, why);
+        tried.declined = failure.reach == Reach::Declined;
+        Ok(())
     }
 }
 
@@ -253,9 +207,8 @@ pub(super) enum Interrupted {
 async fn guard<F: Future>(
     clock: &Clock,
     target: &Target,
-    future: F,
+    mut future: Pin<&mut F>,
 ) -> Result<F::Output, Interrupted> {
-    let mut future = pin!(future);
     std::future::poll_fn(|cx| {
         if let Poll::Ready(output) = future.as_mut().poll(cx) {
             return Poll::Ready(Ok(output));
@@ -286,7 +239,7 @@ pub(super) async fn connected<T>(
             () = stall(responder, target, tried) => Err(io::ErrorKind::TimedOut.into()),
         }
     });
-    let connected = guard(&responder.progress.clock, target, connecting).await?;
+    let connected = guard(&responder.progress.clock, target, pin!(connecting)).await?;
     let connected = connected.unwrap_or_else(|_elapsed| Err(io::ErrorKind::TimedOut.into()));
     Ok(connected.map_err(|error| {
         debug!(target = %target.address(), error = &error as &dyn std::error::Error, "cannot connect");

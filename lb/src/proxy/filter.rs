@@ -2,12 +2,12 @@
 
 use http::header::{CACHE_CONTROL, HOST, SET_COOKIE};
 use http::uri::{Authority, PathAndQuery};
-use http::{HeaderValue, request};
-use roadstead_http1::{Headers, hop};
+use http::{HeaderMap, HeaderValue, request};
 use tracing::warn;
 
 use super::refusal::Refusal;
 use super::{LocalResponse, headers, stickiness};
+use crate::hop;
 use crate::login::{CALLBACK_PATH, LoginError, is_identity_header};
 use crate::routing::{self, Filters, RequestAttributes, Rewrite, Rule};
 
@@ -97,7 +97,7 @@ pub(super) fn without_passwords(
 
 /// Adds the cookies of a password or a refreshed session to a response, unless the application logs the user out with that response.
 #[cold]
-pub(super) fn set_session(headers: &mut Headers, cookies: Vec<String>) {
+pub(super) fn set_session(headers: &mut HeaderMap, cookies: Vec<String>) {
     let mut pairs = cookies.iter().filter_map(|cookie| cookie.split_once('='));
     if pairs.any(|(name, _)| stickiness::sets(headers, name)) {
         return;

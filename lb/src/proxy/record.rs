@@ -22,15 +22,11 @@ pub(super) struct Record {
     pub(super) is_get: bool,
     /// The response is a maintenance page.
     pub(super) is_maintenance: bool,
-    is_http2: bool,
+    pub(super) is_http2: bool,
     is_one_too_many: bool,
     begun: Instant,
     /// Set during a rollout, so that the wait for a new task is not charged to its version.
     pub(super) picked_at: Option<Instant>,
-    /// The cached time of the response head, reused while the body follows immediately, because reading the clock costs
-    /// as much as a lock. If the client reads a large head slowly, the value is stale and the pooled connection expires
-    /// that much earlier.
-    pub(super) now: Option<Instant>,
     /// Response body bytes sent.
     pub(super) sent: u64,
 }
@@ -54,7 +50,6 @@ impl Record {
             is_http2: head.version == Version::HTTP_2,
             begun,
             picked_at: None,
-            now: None,
             sent: 0,
         }
     }
@@ -75,16 +70,9 @@ impl Record {
         }
     }
 
-    /// Returns the time, exact enough to tell how long a connection has been unused.
-    pub(super) fn now(&mut self) -> Instant {
-        *self.now.get_or_insert_with(Instant::now)
-    }
-
     /// Records the response status. `ticket` is set if the response came from a target.
     pub(super) fn answered(&mut self, status: StatusCode, ticket: Option<&Ticket>) {
         let now = Instant::now();
-        // With HTTP/2, the body may wait for its client first, so this time would be too early.
-        self.now = (!self.is_http2).then_some(now);
         let took = now.saturating_duration_since(self.begun);
         let client = &self.responder.client;
         let worker = client.worker;
@@ -155,6 +143,6 @@ impl Drop for Record {
             .traffic
             .sent(client.worker, self.sent);
         client.shared.under_way[client.worker].end();
-        progress.clock.end(self.now.unwrap_or_else(Instant::now));
+        progress.clock.end();
     }
 }

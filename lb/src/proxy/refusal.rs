@@ -5,7 +5,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::header::{ALLOW, CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderValue, Response, StatusCode};
-use roadstead_http1::client::ExchangeError;
 
 use crate::reason::Reason;
 
@@ -17,6 +16,8 @@ const OVERLOAD_PAUSE: Duration = Duration::from_secs(1);
 pub(crate) enum Refusal {
     BadRequest(&'static str),
     TooManyHeaders,
+    /// The body has a transfer coding besides `chunked`, which would be lost on the way to the target (RFC 9112 6.1).
+    TransferCoding,
     /// The request has passed more proxies than ALB allows, and is most likely in a loop.
     TooManyProxies,
     /// The target group's targets speak another protocol, for which ALB has its own code.
@@ -62,27 +63,13 @@ pub(crate) enum Failure {
     Silent,
     /// The deregistration delay expired.
     Cut,
-    /// A new table changed the target's HTTP version.
-    Changed,
 }
 
 impl Failure {
-    /// Returns the kind of failure of an exchange.
-    pub(super) fn from_error(error: &ExchangeError) -> Self {
-        match error {
-            ExchangeError::Malformed(_) => Self::Malformed,
-            ExchangeError::Target(_) | ExchangeError::Closed | ExchangeError::Client(_) => {
-                Self::Closed
-            }
-        }
-    }
-
     fn status(self) -> StatusCode {
         match self {
             Self::ConnectTimeout | Self::Silent => StatusCode::GATEWAY_TIMEOUT,
-            Self::Connect | Self::Closed | Self::Malformed | Self::Cut | Self::Changed => {
-                StatusCode::BAD_GATEWAY
-            }
+            Self::Connect | Self::Closed | Self::Malformed | Self::Cut => StatusCode::BAD_GATEWAY,
         }
     }
 
@@ -94,7 +81,6 @@ impl Failure {
             Self::Malformed => Reason::MalformedAnswer,
             Self::Silent => Reason::AnswerTimeout,
             Self::Cut => Reason::DeregistrationDelay,
-            Self::Changed => Reason::ProtocolChanged,
         }
     }
 }
@@ -131,6 +117,7 @@ impl Refusal {
                 Reason::TooManyHeaders,
                 "a request has at most 100",
             ),
+            Self::TransferCoding => terms(StatusCode::NOT_IMPLEMENTED, Reason::BadRequest),
             Self::TooManyProxies => explained(
                 alb_code(463),
                 Reason::TooManyProxies,
@@ -190,7 +177,11 @@ impl Refusal {
     pub(super) fn ends_connection(self) -> bool {
         matches!(
             self,
-            Self::BadRequest(_) | Self::Connect | Self::RequestTimeout | Self::Misdirected
+            Self::BadRequest(_)
+                | Self::TransferCoding
+                | Self::Connect
+                | Self::RequestTimeout
+                | Self::Misdirected
         )
     }
 

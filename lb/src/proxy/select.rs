@@ -17,7 +17,7 @@ use crate::table::{ClientProtocol, Listener, Restrictions, RoutingTable};
 use crate::tls::Tls;
 
 /// Returns the listener whose protocol a new connection uses, or `None` if no listener admits it.
-pub(super) fn for_connection<'t>(
+pub(crate) fn for_connection<'t>(
     table: &'t RoutingTable,
     accepted: &mut Accepted,
     stream: &Socket,
@@ -39,7 +39,7 @@ pub(super) fn for_connection<'t>(
 }
 
 /// Returns the TLS settings for the server name of a connection to a shared port, or `None` if its listener does not admit the client.
-pub(super) fn for_server_name(accepted: &mut Accepted, name: Option<&str>) -> Option<Tls> {
+pub(crate) fn for_server_name(accepted: &mut Accepted, name: Option<&str>) -> Option<Tls> {
     let table = accepted.shared.table.load();
     let (port, arrival) = (accepted.listener.port, &mut accepted.arrival);
     let default = table.find(port, &arrival.listener)?;
@@ -136,7 +136,7 @@ fn by_host<'t>(table: &'t RoutingTable, client: &Client, host: &str) -> Option<&
 }
 
 /// Returns the newest version of a request's listener.
-pub(super) fn current<'t>(table: &'t RoutingTable, client: &Client) -> Option<&'t Listener> {
+pub(crate) fn current<'t>(table: &'t RoutingTable, client: &Client) -> Option<&'t Listener> {
     let port = client.listener.port;
     if client.arrival.is_selected {
         return table.find(port, &client.arrival.listener);

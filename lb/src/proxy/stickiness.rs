@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use http::header::{COOKIE, SET_COOKIE};
 use http::{HeaderMap, HeaderValue};
-use roadstead_http1::Headers;
 
 use crate::table::{Shares, Stickiness, TargetGroup};
 use crate::target::Target;
@@ -78,7 +77,7 @@ impl Sticky {
     }
 
     /// Adds the cookies to a response.
-    pub(super) fn add_to(&self, headers: &mut Headers) {
+    pub(super) fn add_to(&self, headers: &mut HeaderMap) {
         if let Some(duration) = self.for_group {
             add(headers, GROUP, &self.group.mark, duration);
         }
@@ -95,7 +94,7 @@ impl Sticky {
 }
 
 /// Adds a cookie and its `CORS` variant for cross-site requests.
-fn add(headers: &mut Headers, name: &str, mark: &str, duration: Duration) {
+fn add(headers: &mut HeaderMap, name: &str, mark: &str, duration: Duration) {
     let seconds = duration.as_secs();
     let own = format!("{name}={mark}; Max-Age={seconds}; Path=/");
     // As in ALB, AWSALBAPP-0 has no `CORS` variant.
@@ -111,15 +110,10 @@ fn add(headers: &mut Headers, name: &str, mark: &str, duration: Duration) {
 }
 
 /// Returns whether a response sets the cookie `name`.
-pub(super) fn sets(headers: &Headers, name: &str) -> bool {
-    let mut found = false;
-    headers.each(|header, value| {
-        let is_cookie = header.eq_ignore_ascii_case(SET_COOKIE.as_str().as_bytes());
-        let line = str::from_utf8(value).ok().filter(|_| is_cookie);
-        let pair = line.and_then(|line| line.split_once('='));
-        found |= pair.is_some_and(|(known, _)| known.trim() == name);
-    });
-    found
+pub(super) fn sets(headers: &HeaderMap, name: &str) -> bool {
+    let lines = headers.get_all(SET_COOKIE).iter();
+    let mut pairs = lines.filter_map(|line| str::from_utf8(line.as_bytes()).ok()?.split_once('='));
+    pairs.any(|(key, _)| key.trim() == name)
 }
 
 /// Returns the value of a request cookie or its `CORS` variant.
@@ -153,7 +147,6 @@ mod tests {
     fn an_answer_sets_a_cookie_by_its_exact_name() {
         let mut headers = HeaderMap::new();
         headers.append(SET_COOKIE, HeaderValue::from_static("session=1; Path=/"));
-        let headers = Headers::Map(headers);
         assert!(sets(&headers, "session"));
         assert!(!sets(&headers, "sess"));
         assert!(!sets(&headers, "1; Path"));

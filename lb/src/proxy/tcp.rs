@@ -9,25 +9,25 @@ use std::sync::Arc;
 
 use bytes::BytesMut;
 use http::HeaderMap;
-use roadstead_http1::Limits;
 use rustls::server::Acceptor;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite};
 use tokio_rustls::server::TlsStream;
 use tracing::debug;
 
+use super::LocalResponse;
 use super::attempt::connected;
 use super::kind::Kind;
 use super::pick::{Search, Step};
 use super::tunnel::{Side, Tunnel};
-use super::{LocalResponse, in_time};
 use crate::alarm::unless;
 use crate::client::{Accepted, Client, Responder};
+use crate::clock::Limits;
 use crate::routing::{self, RequestAttributes};
 use crate::socket::Socket;
 use crate::table::TcpMatchMode;
 use crate::target::Ticket;
 use crate::tls::Tls;
-use crate::upstream::{self, Http1Connection};
+use crate::upstream::Stream;
 
 /// The maximum size of a `ClientHello`.
 const MAX_HELLO: usize = 32 * 1024;
@@ -35,9 +35,9 @@ const MAX_HELLO: usize = 32 * 1024;
 const USUAL_HELLO: usize = 2048;
 
 /// Relays a connection until it closes. `told` indicates whether the rules need the server name.
-pub(super) async fn serve(accepted: Accepted, mut stream: Socket, told: TcpMatchMode) {
+pub(crate) async fn serve(accepted: Accepted, mut stream: Socket, told: TcpMatchMode) {
     let (name, read) = if told == TcpMatchMode::Name {
-        match in_time(&accepted, server_name(&mut stream)).await {
+        match accepted.in_time(server_name(&mut stream)).await {
             Ok(read) => read,
             Err(error) => {
                 debug!(client = %accepted.peer, error = &error as &dyn std::error::Error, "no first message");
@@ -50,8 +50,8 @@ pub(super) async fn serve(accepted: Accepted, mut stream: Socket, told: TcpMatch
     relay(accepted, stream, name, read).await;
 }
 
-pub(super) async fn serve_tls(accepted: Accepted, tls: &Tls, stream: Socket) {
-    match Box::pin(in_time(&accepted, tls.accept(stream))).await {
+pub(crate) async fn serve_tls(accepted: Accepted, tls: &Tls, stream: Socket) {
+    match Box::pin(accepted.in_time(tls.accept(stream))).await {
         Ok(stream) => {
             let name = stream.get_ref().1.server_name().map(str::to_owned);
             relay(accepted, stream, name, BytesMut::new()).await;
@@ -114,7 +114,8 @@ async fn relay(
         (None, _) => read,
     };
     let tunnel = Tunnel {
-        connection,
+        stream: connection,
+        input: BytesMut::new(),
         ticket,
         entry: None,
     };
@@ -131,10 +132,7 @@ async fn relay(
 
 /// Connects to a target, trying others if it is unreachable. Returns `None` if none is available. Host conditions match
 /// against `server_name`.
-async fn connect(
-    responder: &Responder,
-    server_name: &str,
-) -> Option<(Box<Http1Connection>, Ticket)> {
+async fn connect(responder: &Responder, server_name: &str) -> Option<(Stream, Ticket)> {
     let client = &responder.client;
     let headers = HeaderMap::new();
     let asked = RequestAttributes {
@@ -159,7 +157,7 @@ async fn connect(
             Ok(Step::Filter(..)) | Err(LocalResponse::Rule(..)) => return None,
         };
         let target = ticket.target();
-        let connecting = upstream::connect(target.address(), target.connector());
+        let connecting = Stream::connect(target.address(), target.connector());
         match connected(responder, target, &search.tried, connecting).await {
             Ok(Ok(connection)) => {
                 target.count_relayed_connection(client.worker);

@@ -19,7 +19,7 @@ pub(super) struct RetryState {
     /// The priority of the matched rule, if it is a forward rule.
     pub(super) rule: Option<u32>,
     pub(super) attempts: usize,
-    /// This attempt or a later one may go to another region. The head is written once for all of them.
+    /// This attempt or a later one may go to another region.
     pub(super) may_leave: bool,
     /// The unreachable targets, and when the latest one failed.
     unreachable: Vec<Arc<Target>>,

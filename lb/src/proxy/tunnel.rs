@@ -12,7 +12,6 @@ use std::task::{Poll, ready};
 use std::time::Instant;
 
 use bytes::BytesMut;
-use roadstead_http1::{Due, Timer};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::sleep_until;
@@ -20,15 +19,18 @@ use tracing::debug;
 
 use crate::access_log::Entry;
 use crate::client::Responder;
+use crate::clock::{Due, Timer};
 use crate::target::Ticket;
-use crate::upstream::{Http1Connection, Stream};
+use crate::upstream::Stream;
 use keep_alive::{CHECKS_PER_TIMEOUT, Probes};
 use pump::Pump;
 
 /// A tunnel and the resources inherited from its request.
 #[derive(Debug)]
 pub(crate) struct Tunnel {
-    pub(super) connection: Box<Http1Connection>,
+    pub(super) stream: Stream,
+    /// Bytes already read from the target.
+    pub(super) input: BytesMut,
     pub(super) ticket: Ticket,
     pub(super) entry: Option<Box<Entry>>,
 }
@@ -64,7 +66,7 @@ impl<S> Drop for Side<S> {
 impl Tunnel {
     /// Relays until both directions reach EOF, one fails, or the tunnel times out. Returns whether both reached EOF.
     /// `read` holds bytes already read from the client. `tcp` returns the client's socket, if keep-alive probes count.
-    pub(super) async fn run<S>(
+    pub(crate) async fn run<S>(
         self,
         responder: &Responder,
         near: &mut S,
@@ -75,13 +77,13 @@ impl Tunnel {
         S: AsyncRead + AsyncWrite + Unpin,
     {
         let Self {
-            connection,
+            stream,
+            input,
             mut ticket,
             mut entry,
         } = self;
-        let (far, behind) = connection.into_tunnel();
-        let mut far = Side::new(far, Stream::break_off);
-        let (mut up, mut down) = (Pump::new(read), Pump::new(behind));
+        let mut far = Side::new(stream, Stream::break_off);
+        let (mut up, mut down) = (Pump::new(read), Pump::new(input));
         let clock = &responder.progress.clock;
         let (mut client_probes, mut target_probes) = (Probes::default(), Probes::default());
         let probe_interval =
@@ -145,7 +147,7 @@ impl Tunnel {
             entry.received(up.moved() as u64);
             entry.sent(down.moved());
         }
-        clock.end(Instant::now());
+        clock.end();
         is_whole
     }
 }

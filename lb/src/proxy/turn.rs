@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use roadstead_http1::Clock;
 use tokio::time::timeout_at;
 
 use super::refusal::Refusal;
+use crate::clock::Clock;
 use crate::table::TargetGroup;
 use crate::waiting::Waiter;
 

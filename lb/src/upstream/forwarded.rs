@@ -1,8 +1,7 @@
 //! Headers that describe the client to a target, which trusts them because the load balancer sets them.
 
-use http::header::HeaderName;
+use http::header::{Entry, HeaderName};
 use http::{HeaderMap, HeaderValue};
-use roadstead_http1::client::{Additions, write_header};
 
 use crate::tls::ClientCertificate;
 
@@ -29,46 +28,22 @@ impl Forwarded<'_> {
     pub(super) fn add_to(self, headers: &mut HeaderMap) {
         headers.insert(&X_FORWARDED_PROTO, HeaderValue::from_static(self.scheme));
         headers.insert(&X_FORWARDED_PORT, self.port.clone());
-        headers.append(&X_FORWARDED_FOR, self.address.clone());
+        match headers.entry(&X_FORWARDED_FOR) {
+            Entry::Vacant(entry) => drop(entry.insert(self.address.clone())),
+            // On one line, after the addresses that earlier proxies have added.
+            Entry::Occupied(mut entry) => {
+                let addresses = entry.iter().chain([self.address]);
+                let addresses = Vec::from_iter(addresses.map(HeaderValue::as_bytes));
+                let joined = HeaderValue::from_bytes(&addresses.join(&b", "[..]));
+                entry.insert(joined.expect("values joined by a comma are a valid value"));
+            }
+        }
         if self.may_leave {
             headers.insert(&X_ROADSTEAD_STAY, HeaderValue::from_static("1"));
         }
-        for (name, value) in self.of_certificate() {
+        for (name, value) in self.certificate.iter().flat_map(|it| it.headers()) {
             headers.insert(name, value.clone());
         }
-    }
-
-    fn of_certificate(&self) -> &[(HeaderName, HeaderValue)] {
-        self.certificate.map_or(&[], ClientCertificate::headers)
-    }
-}
-
-impl Additions for Forwarded<'_> {
-    fn replace(&self, name: &HeaderName) -> bool {
-        *name == X_FORWARDED_FOR
-            || *name == X_FORWARDED_PROTO
-            || *name == X_FORWARDED_PORT
-            || is_spoofed(name)
-    }
-
-    fn write(&self, request: &HeaderMap, has_replaced: bool, bytes: &mut Vec<u8>) {
-        write_header(bytes, &X_FORWARDED_PROTO, self.scheme.as_bytes());
-        write_header(bytes, &X_FORWARDED_PORT, self.port.as_bytes());
-        if self.may_leave {
-            write_header(bytes, &X_ROADSTEAD_STAY, b"1");
-        }
-        for (name, value) in self.of_certificate() {
-            write_header(bytes, name, value.as_bytes());
-        }
-        if !has_replaced {
-            write_header(bytes, &X_FORWARDED_FOR, self.address.as_bytes());
-            return;
-        }
-        // After the addresses that earlier proxies have added.
-        let before = request.get_all(&X_FORWARDED_FOR).iter();
-        let all = before.chain([self.address]).map(HeaderValue::as_bytes);
-        let all: Vec<&[u8]> = all.collect();
-        write_header(bytes, &X_FORWARDED_FOR, &all.join(&b", "[..]));
     }
 }
 
@@ -110,7 +85,7 @@ pub(super) fn is_spoofed(name: &HeaderName) -> bool {
 mod tests {
     use super::*;
 
-    fn written(before: &[&'static str]) -> String {
+    fn written(before: &[&'static str]) -> Vec<String> {
         let forwarded = Forwarded {
             address: &HeaderValue::from_static("10.0.0.9"),
             port: &HeaderValue::from_static("80"),
@@ -122,18 +97,18 @@ mod tests {
         for address in before {
             request.append(&X_FORWARDED_FOR, HeaderValue::from_static(address));
         }
-        let mut bytes = Vec::new();
-        forwarded.write(&request, !before.is_empty(), &mut bytes);
-        String::from_utf8(bytes).unwrap()
+        forwarded.add_to(&mut request);
+        let lines = request.get_all(&X_FORWARDED_FOR).iter();
+        lines
+            .map(|line| line.to_str().unwrap().to_owned())
+            .collect()
     }
 
     #[test]
     fn the_client_is_appended_to_earlier_proxies() {
-        let own = "x-forwarded-proto: http\r\nx-forwarded-port: 80\r\nx-forwarded-for: ";
-        assert_eq!(written(&[]), format!("{own}10.0.0.9\r\n"));
+        assert_eq!(written(&[]), ["10.0.0.9"]);
         let before = ["1.1.1.1", "2.2.2.2, 3.3.3.3"];
-        let all = "1.1.1.1, 2.2.2.2, 3.3.3.3, 10.0.0.9";
-        assert_eq!(written(&before), format!("{own}{all}\r\n"));
+        assert_eq!(written(&before), ["1.1.1.1, 2.2.2.2, 3.3.3.3, 10.0.0.9"]);
     }
 
     #[test]

@@ -3,8 +3,6 @@
 //! hyper handles framing. Each connection runs as a task on its worker's thread and joins the pool with its first
 //! request. It closes once the pool has dropped it and its last request has finished.
 
-mod body;
-
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -14,23 +12,18 @@ use std::time::{Duration, Instant};
 
 use http::header::{AUTHORIZATION, COOKIE, HOST, TE};
 use http::uri::{Authority, PathAndQuery, Scheme};
-use http::{HeaderName, HeaderValue, Request, Response, Uri, Version, request};
-use http_body_util::BodyExt as _;
-use hyper::body::{Body as _, Incoming};
+use http::{HeaderValue, Request, Response, Uri, Version, request};
+use hyper::body::Incoming;
 use hyper::client::conn::http2::{Builder, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use parking_lot::Mutex;
-use roadstead_http1::hop;
 use socket2::{SockRef, TcpKeepalive};
-use tokio::time::timeout;
 use tracing::debug;
 
-use super::forwarded::{Forwarded, is_spoofed};
 use super::pool::PerWorkerPool;
-use super::stream::Stream;
-use crate::request_body::RequestBody;
-use crate::tls::Connector;
-use body::{OutgoingBody, ReplayableBody};
+use super::replay::OutgoingBody;
+use super::{MAX_HEAD_BYTES, Reach, SendFailure, Stream, TargetRequest};
+use crate::hop;
 
 /// The maximum concurrent streams per connection, which most servers allow. If a server allows fewer, h2 queues the
 /// rest.
@@ -40,14 +33,10 @@ const UNUSED: Duration = Duration::from_secs(60);
 /// A host that acknowledges nothing for this long is gone.
 const GONE_AFTER: Duration = Duration::from_secs(20);
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
-/// How long to wait for end-of-stream after the head of a response without a body.
-const END_DEADLINE: Duration = Duration::from_secs(1);
 /// How much of a response may be buffered before the client reads it.
 const STREAM_WINDOW: u32 = 128 * 1024;
 /// Large enough for all streams, so that unread responses do not block the others.
 const CONNECTION_WINDOW: u32 = MAX_STREAMS * STREAM_WINDOW;
-/// The same as for targets that speak HTTP/1.1.
-const MAX_HEAD_BYTES: u32 = 64 * 1024;
 
 /// The connections to one target, for each worker.
 #[derive(Debug)]
@@ -148,23 +137,12 @@ fn keepalive() -> TcpKeepalive {
         .with_interval(PROBE_INTERVAL)
 }
 
-/// A request failed before the response head arrived.
-#[derive(Debug)]
-pub(crate) struct CallFailure {
-    pub(crate) error: hyper::Error,
-    /// The target did not process the request, and its body can be replayed.
-    pub(crate) untouched: bool,
-    /// The stream was reset, as opposed to the whole connection failing.
-    pub(crate) answered: bool,
-}
-
 impl Http2Connection {
-    /// Connects to a target; the caller sets the deadline.
-    pub(crate) async fn connect(
-        address: SocketAddr,
-        connector: Option<&Connector>,
-    ) -> io::Result<Self> {
-        let stream = Stream::connect(address, connector).await?;
+    pub(super) async fn new(stream: Stream, address: SocketAddr) -> io::Result<Self> {
+        let scheme = match stream {
+            Stream::Plain(_) => Scheme::HTTP,
+            Stream::Tls(_) => Scheme::HTTPS,
+        };
         // Detect dead hosts with TCP keepalive, because gRPC servers would treat HTTP/2 pings as an attack.
         let socket = SockRef::from(stream.tcp());
         socket.set_tcp_keepalive(&keepalive())?;
@@ -187,10 +165,6 @@ impl Http2Connection {
             unused_since: Mutex::new(Instant::now()),
         };
         let usage = Arc::new(usage);
-        let scheme = match connector {
-            None => Scheme::HTTP,
-            Some(_) => Scheme::HTTPS,
-        };
         let connection = Connection {
             requests,
             scheme,
@@ -200,34 +174,29 @@ impl Http2Connection {
     }
 
     /// Sends a request and returns the response. Hold `self` until the response body has been read.
-    pub(crate) async fn send(
+    pub(super) async fn send(
         &mut self,
-        outgoing: &mut Http2Request,
-        head: &request::Parts,
-        forwarded: Forwarded<'_>,
-    ) -> Result<Response<Incoming>, CallFailure> {
-        let scheme = self.connection.scheme.clone();
-        let request = outgoing.request(head, scheme, forwarded);
-        let sent = self.connection.requests.try_send_request(request);
-        let answer = sent.await.map(|mut answer| {
-            outgoing.discard_replay_buffer();
-            // Only requests may have `TE` (RFC 9113 8.2.2), but h2 lets it through.
-            answer.headers_mut().remove(TE);
-            hop::trim(answer.headers_mut());
-            answer
-        });
-        answer.map_err(|mut failure| {
-            let unsent = failure.take_message();
-            let error = failure.into_error();
-            let untouched = unsent.is_some() || cause(&error).is_some_and(is_refused);
-            let untouched = untouched && outgoing.is_whole();
-            let answered = cause(&error).is_some_and(h2::Error::is_reset);
-            CallFailure {
-                error,
-                untouched,
-                answered,
-            }
-        })
+        request: &TargetRequest<'_>,
+    ) -> Result<Response<Incoming>, SendFailure> {
+        let request = build(request, self.connection.scheme.clone());
+        let sent = self.connection.requests.try_send_request(request).await;
+        let mut response = sent.map_err(|failure| {
+            let cause = cause(failure.error());
+            let reach = if failure.message().is_some() || cause.is_some_and(is_refused) {
+                Reach::Declined
+            } else if cause.is_some_and(h2::Error::is_reset) {
+                Reach::Answered
+            } else {
+                Reach::Sent
+            };
+            let error = failure.into_error().into();
+            SendFailure { error, reach }
+        })?;
+
+        // h2 lets `TE` and repeated lengths through.
+        hop::clean_response(response.headers_mut());
+        hop::trim(response.headers_mut());
+        Ok(response)
     }
 }
 
@@ -248,77 +217,23 @@ fn cause(error: &hyper::Error) -> Option<&h2::Error> {
     None
 }
 
-/// An outgoing request to an HTTP/2 target.
-#[derive(Debug)]
-pub(crate) struct Http2Request {
-    body: Option<ReplayableBody>,
-    replayable: bool,
-}
+fn build(request: &TargetRequest<'_>, scheme: Scheme) -> Request<OutgoingBody> {
+    let mut outgoing = request.build();
+    *outgoing.version_mut() = Version::HTTP_2;
+    *outgoing.uri_mut() = uri(request.head, scheme);
 
-impl Http2Request {
-    pub(crate) fn new(head: &request::Parts, body: Option<RequestBody>) -> Self {
-        Self {
-            replayable: head.method.is_safe() && body.is_none(),
-            body: body.map(ReplayableBody::new),
+    let headers = outgoing.headers_mut();
+    // The host is in the URI.
+    headers.remove(HOST);
+    for (name, value) in headers.iter_mut() {
+        if [AUTHORIZATION, COOKIE].contains(name) {
+            // Must not be indexed, by later hops either (RFC 7541 6.2.3 and 7.1.3).
+            value.set_sensitive(true);
         }
     }
-
-    /// Returns whether it may be sent again after a target may have acted on it.
-    pub(crate) fn is_replayable(&self) -> bool {
-        self.replayable
-    }
-
-    /// Returns whether the body can be replayed from the start.
-    fn is_whole(&self) -> bool {
-        self.body.as_ref().is_none_or(ReplayableBody::is_whole)
-    }
-
-    /// Returns whether sending is blocked on more data from the client.
-    pub(crate) fn waits_for_client(&self) -> bool {
-        self.body
-            .as_ref()
-            .is_some_and(ReplayableBody::waits_for_client)
-    }
-
-    /// Returns whether the client aborted the body.
-    pub(crate) fn broke_off(&self) -> bool {
-        self.body.as_ref().is_some_and(ReplayableBody::broke_off)
-    }
-
-    fn discard_replay_buffer(&self) {
-        if let Some(body) = &self.body {
-            body.forget();
-        }
-    }
-
-    fn request(
-        &self,
-        head: &request::Parts,
-        scheme: Scheme,
-        forwarded: Forwarded<'_>,
-    ) -> Request<OutgoingBody> {
-        let body = self.body.as_ref();
-        let mut request = Request::new(body.map_or_else(OutgoingBody::empty, ReplayableBody::body));
-        *request.method_mut() = head.method.clone();
-        *request.version_mut() = Version::HTTP_2;
-        *request.uri_mut() = uri(head, scheme);
-        let headers = request.headers_mut();
-        // The host is in the URI.
-        let stays = |name: &HeaderName| *name == HOST || is_spoofed(name);
-        for (name, value) in hop::end_to_end_headers(&head.headers).filter(|(name, _)| !stays(name))
-        {
-            let mut value = value.clone();
-            if [AUTHORIZATION, COOKIE].contains(name) {
-                // Must not be indexed, by later hops either (RFC 7541 6.2.3 and 7.1.3).
-                value.set_sensitive(true);
-            }
-            headers.append(name.clone(), value);
-        }
-        // gRPC servers ask for this, and trailers are passed on.
-        headers.insert(TE, HeaderValue::from_static("trailers"));
-        forwarded.add_to(headers);
-        request
-    }
+    // gRPC servers ask for this, and trailers are passed on.
+    headers.insert(TE, HeaderValue::from_static("trailers"));
+    outgoing
 }
 
 /// Builds the request URI, using `Host` as the authority if it is valid (RFC 9113 8.3.1).
@@ -337,50 +252,4 @@ fn uri(head: &request::Parts, scheme: Scheme) -> Uri {
     parts.authority = Some(authority.unwrap_or_else(|| Authority::from_static("localhost")));
     parts.path_and_query = Some(path);
     Uri::from_parts(parts).expect("all three parts are there")
-}
-
-/// A response body and its stream slot.
-#[derive(Debug)]
-pub(crate) struct Http2Answer {
-    pub(super) body: Incoming,
-    /// The response must have no body (RFC 9110 6.4.1), which h2 does not enforce.
-    pub(super) is_bodiless: bool,
-    /// The request body, which may still be streaming.
-    request: Option<ReplayableBody>,
-    /// Holds the stream slot until the response is finished.
-    _connection: Http2Connection,
-}
-
-impl Http2Answer {
-    pub(crate) fn new(
-        body: Incoming,
-        is_bodiless: bool,
-        outgoing: &Http2Request,
-        connection: Http2Connection,
-    ) -> Self {
-        Self {
-            body,
-            is_bodiless,
-            request: outgoing.body.clone(),
-            _connection: connection,
-        }
-    }
-
-    pub(super) fn request_broke_off(&self) -> bool {
-        self.request.as_ref().is_some_and(ReplayableBody::broke_off)
-    }
-
-    /// Finishes a complete response. Without a body, end-of-stream may arrive in a separate frame. The stream stays
-    /// open for that frame, or the target would see a cancellation.
-    pub(crate) fn finish(mut self) {
-        if !self.is_bodiless || self.body.is_end_stream() {
-            return;
-        }
-        tokio::spawn(async move {
-            let end = timeout(END_DEADLINE, self.body.frame()).await;
-            if !matches!(end, Ok(None | Some(Ok(_)))) {
-                debug!("an answer without a body does not end");
-            }
-        });
-    }
 }

@@ -68,41 +68,33 @@ impl Pool {
         age: Duration,
     ) -> Option<Box<Http1Connection>> {
         let is_fresh = |connection: &mut Box<Http1Connection>| {
-            connection
-                .unused_since()
-                .is_some_and(|since| now.saturating_duration_since(since) < age)
+            now.saturating_duration_since(connection.idle_since) < age
         };
-        self.0.with(worker, |kept| {
-            while let Some(mut one) = kept.pop_if(is_fresh) {
-                if one.transport().is_quiet() {
-                    return Some(one);
-                }
-            }
-            None
+        self.0.with(worker, |connections| {
+            std::iter::from_fn(|| connections.pop_if(is_fresh))
+                .find_map(|mut connection| connection.is_idle().then_some(connection))
         })
     }
 
-    /// Returns an idle connection to the pool, unless the pool is full or `closed`, checked under the lock, returns
-    /// true.
+    /// Returns a connection to the pool, unless the pool is full or `closed`, checked under the lock, returns true. A
+    /// connection is not reused if the target asked to close it or did not read the whole request.
     pub(crate) fn put(
         &self,
         worker: usize,
-        mut one: Box<Http1Connection>,
-        now: Instant,
+        mut connection: Box<Http1Connection>,
         closed: impl Fn() -> bool,
     ) {
-        one.mark_idle(now);
-        self.0.put(worker, one, closed);
+        if connection.is_idle() {
+            connection.idle_since = Instant::now();
+            self.0.put(worker, connection, closed);
+        }
     }
 
     /// Closes the connections of a worker that are older than `age` or that the target has closed.
     pub(crate) fn trim(&self, worker: usize, age: Duration) {
-        self.0.with(worker, |kept| {
-            kept.retain_mut(|connection| {
-                connection.transport().is_quiet()
-                    && connection
-                        .unused_since()
-                        .is_some_and(|since| since.elapsed() < age)
+        self.0.with(worker, |connections| {
+            connections.retain_mut(|connection| {
+                connection.idle_since.elapsed() < age && connection.is_idle()
             });
         });
     }

@@ -4,9 +4,8 @@ use std::io;
 use std::mem::MaybeUninit;
 use std::net::{Shutdown, SocketAddr};
 use std::pin::Pin;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll};
 
-use roadstead_http1::client::Transport;
 use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
@@ -28,7 +27,7 @@ pub(crate) enum Stream {
 
 impl Stream {
     /// Connects to a target, over TLS if there is a connector; the caller sets the deadline.
-    pub(super) async fn connect(
+    pub(crate) async fn connect(
         address: SocketAddr,
         connector: Option<&Connector>,
     ) -> io::Result<Self> {
@@ -51,21 +50,6 @@ impl Stream {
         }
     }
 
-    /// Returns whether the connection is open and has no unread data, according to the runtime.
-    pub(super) fn is_quiet(&mut self) -> bool {
-        let mut byte = [0];
-        match self {
-            Self::Plain(socket) => is_nothing(&socket.as_ref().try_read(&mut byte)),
-            // A target may send tickets for the next handshake at any time.
-            Self::Tls(stream) => {
-                let cx = &mut Context::from_waker(Waker::noop());
-                let read = Pin::new(stream).poll_read(cx, &mut ReadBuf::new(&mut byte));
-                // The read is also pending when the task has used up its budget, so the kernel is asked as well.
-                read.is_pending() && self.is_open()
-            }
-        }
-    }
-
     /// Aborts the connection, so that truncated data does not look complete.
     pub(crate) fn break_off(&self) {
         match self {
@@ -78,37 +62,15 @@ impl Stream {
     /// Returns whether the connection is open and has no unread data, according to the kernel.
     pub(crate) fn is_open(&self) -> bool {
         let mut byte = [MaybeUninit::uninit()];
-        is_nothing(&SockRef::from(self.tcp()).peek(&mut byte))
-    }
-}
-
-impl Transport for Stream {
-    fn is_all_or_nothing(&self, length: usize) -> bool {
-        match self {
-            Self::Plain(_) => true,
-            Self::Tls(_) => length <= MAX_TLS_RECORD_BYTES,
-        }
+        let peeked = SockRef::from(self.tcp()).peek(&mut byte);
+        peeked.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
     }
 
-    fn is_unsent(&self) -> bool {
-        match self {
-            Self::Plain(_) => false,
-            Self::Tls(stream) => stream.get_ref().1.wants_write(),
-        }
+    /// Returns whether a failed write of `slices` has sent nothing that the target could read.
+    pub(super) fn is_all_or_nothing(&self, slices: &[io::IoSlice<'_>]) -> bool {
+        let length: usize = slices.iter().map(|slice| slice.len()).sum();
+        matches!(self, Self::Plain(_)) || length <= MAX_TLS_RECORD_BYTES
     }
-
-    fn poll_read_ready(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self {
-            Self::Plain(socket) => socket.as_ref().poll_read_ready(cx),
-            // TLS may already hold data or an error from an earlier read; only another read tells.
-            Self::Tls(_) => Poll::Ready(Ok(())),
-        }
-    }
-}
-
-/// Returns whether a read found an open connection with nothing on it.
-fn is_nothing(read: &io::Result<usize>) -> bool {
-    matches!(read, Err(error) if error.kind() == io::ErrorKind::WouldBlock)
 }
 
 /// RFC 8446 6.1: a side that closes a connection sends a close_notify. It does not matter if the target no longer reads it.
@@ -184,63 +146,5 @@ impl AsyncWrite for Stream {
             Self::Plain(socket) => Pin::new(socket).poll_shutdown(cx),
             Self::Tls(stream) => Pin::new(stream).poll_shutdown(cx),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::future::poll_fn;
-    use std::sync::Arc;
-    use std::time::Duration;
-
-    use roadstead_client::crypto;
-    use rustls::ServerConfig;
-    use rustls::pki_types::PrivateKeyDer;
-    use tokio::io::AsyncReadExt as _;
-    use tokio::net::TcpListener;
-    use tokio::time::timeout;
-    use tokio_rustls::TlsAcceptor;
-
-    use super::*;
-    use crate::protocol::Protocol;
-
-    const DEADLINE: Duration = Duration::from_secs(20);
-
-    fn acceptor() -> TlsAcceptor {
-        let made = rcgen::generate_simple_self_signed(["target.example".to_owned()]).unwrap();
-        let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).unwrap();
-        let config = ServerConfig::builder_with_provider(Arc::new(crypto::provider()))
-            .with_safe_default_protocol_versions()
-            .unwrap()
-            .with_no_client_auth()
-            .with_single_cert(vec![made.cert.der().clone()], key)
-            .unwrap();
-        TlsAcceptor::from(Arc::new(config))
-    }
-
-    #[tokio::test]
-    async fn a_request_is_not_sent_before_tls_has_sent_all_of_it() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap();
-        let accepting = async { acceptor().accept(listener.accept().await.unwrap().0).await };
-        let connector = Connector::new(Protocol::Http1);
-        let connecting = Stream::connect(address, Some(&connector));
-        let (target, stream) = tokio::join!(accepting, connecting);
-        let (mut target, mut stream) = (target.unwrap(), stream.unwrap());
-        let mut written = 0;
-        // Until the kernel takes no more, and TLS holds the rest.
-        while !stream.is_unsent() {
-            let part = poll_fn(|cx| Pin::new(&mut stream).poll_write(cx, &[7; 16 * 1024])).await;
-            written += part.unwrap();
-        }
-        let cx = &mut Context::from_waker(Waker::noop());
-        assert!(Pin::new(&mut stream).poll_flush(cx).is_pending());
-        let sending = poll_fn(|cx| Pin::new(&mut stream).poll_flush(cx));
-        let mut bytes = vec![0; written];
-        let both = async { tokio::join!(sending, target.read_exact(&mut bytes)) };
-        let (sent, read) = timeout(DEADLINE, both).await.unwrap();
-        sent.unwrap();
-        read.unwrap();
-        assert!(!stream.is_unsent());
     }
 }

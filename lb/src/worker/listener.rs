@@ -13,8 +13,8 @@ use tracing::{debug, warn};
 
 use crate::alarm::unless;
 use crate::client::{Accepted, Arrival};
+use crate::connection;
 use crate::handover::turn;
-use crate::proxy;
 use crate::shared::{OpenListener, Shared};
 use crate::socket::Socket;
 
@@ -124,7 +124,7 @@ pub(super) async fn accept(
                 tracker.spawn(async move {
                     let _held = (permit, admitted);
                     let _woken = shared.alarm.wake_me(worker).await;
-                    proxy::serve(accepted, stream).await;
+                    connection::serve(accepted, stream).await;
                 });
             }
             Err(error) if is_connection_error(&error) => {}
