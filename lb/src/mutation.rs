@@ -48,7 +48,7 @@ impl Change {
 }
 
 /// Returns one of these messages, mostly with a few changes.
-pub(crate) fn mutated<M: AsRef<[u8]>>(messages: &[M]) -> impl Strategy<Value = Vec<u8>> + use<M> {
+fn mutated<M: AsRef<[u8]>>(messages: &[M]) -> impl Strategy<Value = Vec<u8>> + use<M> {
     let messages: Vec<_> = messages
         .iter()
         .map(|message| message.as_ref().to_vec())
@@ -76,23 +76,10 @@ pub(crate) struct Cut {
 }
 
 impl Cut {
-    /// Cuts a message after every third byte.
-    pub(crate) fn evenly(bytes: &[u8]) -> Self {
-        Self {
-            bytes: bytes.to_vec(),
-            places: (0..bytes.len()).step_by(3).chain([bytes.len()]).collect(),
-        }
-    }
-
     /// Returns its parts; some may be empty.
     pub(crate) fn parts(&self) -> impl Iterator<Item = &[u8]> {
         let places = self.places.windows(2);
         places.map(|place| &self.bytes[place[0]..place[1]])
-    }
-
-    /// Returns it as one part.
-    pub(crate) fn whole(&self) -> impl Iterator<Item = &[u8]> {
-        std::iter::once(self.bytes.as_slice())
     }
 }
 

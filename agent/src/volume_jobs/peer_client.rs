@@ -97,21 +97,18 @@ impl Peer {
         operation: Operation,
         arguments: TransferRequest,
     ) -> io::Result<TransferResponse> {
-        let request = TransferRequest {
+        let mut request = tonic::Request::new(TransferRequest {
             job: self.job.id,
             token: self.token.clone(),
             part: self.part.try_into().map_err(io::Error::other)?,
             operation: operation.into(),
             ..arguments
-        };
-        let mut client = self
-            .client
-            .clone()
-            .timeout(if operation == Operation::PullImages {
-                PULL_TIMEOUT
-            } else {
-                TRANSFER_TIMEOUT
-            });
+        });
+        request.set_timeout(match operation {
+            Operation::PullImages => PULL_TIMEOUT,
+            _ => TRANSFER_TIMEOUT,
+        });
+        let mut client = self.client.clone();
         let response = self
             .job
             .wait(async move { Ok(client.transfer(request).await) })?;
