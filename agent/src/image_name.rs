@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn what_names_no_image_is_refused() {
+    fn invalid_image_names_are_rejected() {
         for text in [
             "",
             "UPPER",

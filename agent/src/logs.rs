@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn the_tail_reaches_back_into_what_was_put_aside() {
+    fn the_tail_includes_the_rotated_file() {
         let directory = tempfile::tempdir().unwrap();
         append(directory.path(), OLD_FILE, "1 stdout a\n2 stdout b\n");
         append(directory.path(), FILE, "3 stderr c\n");

@@ -404,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn every_command_and_argument_says_what_it_is_for() {
+    fn every_command_and_argument_has_help_text() {
         fn silent(command: &clap::Command, path: &str) -> Vec<String> {
             let path = format!("{path} {}", command.get_name());
             let about = command.get_about().is_none().then(|| path.clone());

@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn what_one_subscriber_has_of_ipv6_counts_as_one_address() {
+    fn an_ipv6_subscriber_prefix_counts_as_one_address() {
         let connections = Arc::new(Connections::new(1));
         let _open = connections.admit(address("2001:db8:0:1::1")).unwrap();
         assert!(connections.admit(address("2001:db8:0:1:ffff::9")).is_none());

@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn who_waits_for_something_else_looks_up_when_it_rings() {
+    async fn the_alarm_wakes_a_task_that_waits_for_another_future() {
         let alarm = Arc::new(Alarm::new(1));
         let is_over = Arc::new(AtomicBool::new(false));
         let (task_alarm, task_is_over) = (Arc::clone(&alarm), Arc::clone(&is_over));

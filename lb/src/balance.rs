@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn what_overflows_a_healthy_target_goes_to_no_worse_one() {
+    fn overflow_from_a_healthy_target_never_goes_to_a_worse_one() {
         for worse in [Ejected, Doubtful, Crowded, Out] {
             assert_eq!(
                 pick(&standing(&[Full, worse]), RoundRobin, 0, 0),

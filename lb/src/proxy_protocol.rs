@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_proxy_that_speaks_for_itself_names_nobody() {
+    async fn a_local_or_unknown_header_has_no_client_address() {
         let (read, rest) = read_all(b"PROXY UNKNOWN\r\nGET").await;
         assert_eq!((read.unwrap(), rest.as_slice()), (None, &b"GET"[..]));
         let mut local = SIGNATURE.to_vec();
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_no_header_or_too_long_is_refused() {
+    async fn invalid_and_oversized_headers_are_rejected() {
         let long = format!("PROXY TCP4 {}\r\n", "1".repeat(200));
         let mut large = SIGNATURE.to_vec();
         large.extend_from_slice(&[0x21, 0x11, 0xff, 0xff]);

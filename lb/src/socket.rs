@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_comes_after_a_short_read_or_one_that_fills_its_room_is_read_too() {
+    async fn reading_continues_after_a_short_read_or_a_full_buffer() {
         let (mut near, mut far) = pair().await;
         let writing = async {
             for part in ["12", "123", "1234", "12345678"] {

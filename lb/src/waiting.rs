@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_leaves_after_a_call_passes_it_on() {
+    async fn a_notified_waiter_that_leaves_wakes_the_next_one() {
         let room = Arc::new(WaitQueue::default());
         let ((first, _), (second, before)) = (room.enter(2).unwrap(), room.enter(2).unwrap());
         assert_eq!(before, 1);

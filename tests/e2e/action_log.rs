@@ -23,7 +23,7 @@ fn printed(output: Output) -> anyhow::Result<String> {
 }
 
 /// Waits until the output of `read` contains all `parts` in order, and returns it.
-async fn until_told(
+async fn wait_for_output(
     parts: &[&str],
     read: impl Fn() -> anyhow::Result<String>,
 ) -> anyhow::Result<String> {
@@ -62,13 +62,13 @@ async fn a_task_is_explained_from_its_command_to_its_end_and_a_host_by_its_notic
         "began to drain",
         "end notice: new disk",
     ];
-    until_told(&drained, || why(&cluster, task.container_instance_arn())).await?;
+    wait_for_output(&drained, || why(&cluster, task.container_instance_arn())).await?;
     let waits = [
         "1 running, 1 desired. It was unable to place",
         "is draining",
         "was created",
     ];
-    until_told(&waits, || why(&cluster, WEB)).await?;
+    wait_for_output(&waits, || why(&cluster, WEB)).await?;
 
     cluster.client.scale(WEB, 0).await?;
     let chain = [
@@ -87,11 +87,11 @@ async fn a_task_is_explained_from_its_command_to_its_end_and_a_host_by_its_notic
         "stopped: ",
         "exit code",
     ];
-    let before = until_told(&chain, || why(&cluster, task.task_arn())).await?;
+    let before = wait_for_output(&chain, || why(&cluster, task.task_arn())).await?;
     cluster.role(Role::Server)?.kill()?;
     cluster.role(Role::Server)?.start_again()?;
     assert_eq!(
-        until_told(&chain, || why(&cluster, task.task_arn())).await?,
+        wait_for_output(&chain, || why(&cluster, task.task_arn())).await?,
         before
     );
 
@@ -140,7 +140,7 @@ async fn events_are_followed_through_a_failover_and_read_without_a_quorum() -> a
         )
     };
     let create = async |server, name: &str| {
-        until_told(&[name], || ctl(server, &["cluster", "create", name])).await
+        wait_for_output(&[name], || ctl(server, &["cluster", "create", name])).await
     };
     // Two of these requests are forwarded to the leader, along with the caller's identity.
     for (server, name) in [(1, "default"), (2, "second"), (3, "third")] {
@@ -160,11 +160,11 @@ async fn events_are_followed_through_a_failover_and_read_without_a_quorum() -> a
     let arguments = ["events", "-f", &flag(leader), &flag(stays)];
     let _follower = Process::start("events", &binaries::ctl(), arguments, log.clone())?;
     let followed = || Ok(fs::read_to_string(&log)?);
-    until_told(&told[..3], followed).await?;
+    wait_for_output(&told[..3], followed).await?;
     servers[leader - 1].kill()?;
     create(stays, "after").await?;
     assert_eq!(
-        until_told(&told, followed)
+        wait_for_output(&told, followed)
             .await?
             .matches("Cluster created")
             .count(),
@@ -173,8 +173,8 @@ async fn events_are_followed_through_a_failover_and_read_without_a_quorum() -> a
 
     // A server that lacks the history, like one that has just joined, asks the others.
     fs::remove_dir_all(directory.join(format!("{other}/actions")))?;
-    until_told(&told, || ctl(other, &["events"])).await?;
+    wait_for_output(&told, || ctl(other, &["events"])).await?;
     servers[other - 1].kill()?;
-    until_told(&told, || ctl(stays, &["events", "--since", "1h"])).await?;
+    wait_for_output(&told, || ctl(stays, &["events", "--since", "1h"])).await?;
     Ok(())
 }

@@ -68,7 +68,7 @@ async fn listeners_relay_udp_rewrite_urls_and_apply_web_acls() -> anyhow::Result
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn what_a_user_sets_up_has_only_that_users_rights() -> anyhow::Result<()> {
+async fn resources_run_with_only_their_authors_permissions() -> anyhow::Result<()> {
     on_a_host(binaries::python_with_boto3()?, "authors.py").await
 }
 

@@ -55,7 +55,7 @@ fn only_task(hosts: &Hosts, service: &str) -> anyhow::Result<Value> {
 }
 
 /// Waits until the output of a command contains a text, and returns the output.
-async fn until_told(hosts: &Hosts, line: &str, text: &str) -> anyhow::Result<String> {
+async fn wait_for_output(hosts: &Hosts, line: &str, text: &str) -> anyhow::Result<String> {
     eventually(DEADLINE, text, async || {
         let output = ctl(hosts, line)?;
         ensure!(output.contains(text), "{output}");

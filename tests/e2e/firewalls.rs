@@ -11,7 +11,7 @@ const AGENT: usize = 1;
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn tasks_are_reached_whatever_others_do_to_the_firewall() -> anyhow::Result<()> {
+async fn tasks_stay_reachable_when_other_programs_change_the_firewall() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(2)?;
     hosts.start_control_plane(&[BALANCER]).await?;
     hosts.start_agent(AGENT).await?;

@@ -83,7 +83,7 @@ async fn an_answer_before_the_end_of_an_upload_is_not_lost() -> anyhow::Result<(
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn a_client_without_a_common_cipher_is_told_so() -> anyhow::Result<()> {
+async fn a_client_without_a_common_cipher_gets_a_tls_alert() -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let (plain, secure) = (free_port()?, free_port()?);
     let table = refusing(folder.path(), plain, secure)?;

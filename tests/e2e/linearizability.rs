@@ -58,8 +58,8 @@ const ALL: [Fault; 6] = [
 /// Each kind of fault once.
 #[tokio::test]
 #[ignore = "slow: `make test-long`"]
-async fn what_concurrent_clients_see_through_faults_is_linearizable() -> anyhow::Result<()> {
-    what_clients_see_is_linearizable(|mut random| {
+async fn concurrent_clients_are_linearizable_through_faults() -> anyhow::Result<()> {
+    check_linearizability_under_faults(|mut random| {
         let mut faults = ALL;
         faults.shuffle(&mut random);
         faults.to_vec()
@@ -69,8 +69,8 @@ async fn what_concurrent_clients_see_through_faults_is_linearizable() -> anyhow:
 
 #[tokio::test]
 #[ignore = "takes minutes: `make test-long`"]
-async fn what_clients_see_through_many_faults_is_linearizable() -> anyhow::Result<()> {
-    what_clients_see_is_linearizable(|random| {
+async fn concurrent_clients_are_linearizable_through_many_faults() -> anyhow::Result<()> {
+    check_linearizability_under_faults(|random| {
         let any = |_| *ALL.choose(random).expect("there are faults");
         (0..24).map(any).collect()
     })
@@ -182,7 +182,7 @@ async fn writes_stay_atomic_after_a_restart_while_another_server_is_down() -> an
     hosts.finish().await
 }
 
-async fn what_clients_see_is_linearizable(
+async fn check_linearizability_under_faults(
     choose: impl FnOnce(&mut StdRng) -> Vec<Fault>,
 ) -> anyhow::Result<()> {
     let seed = match std::env::var(SEED) {

@@ -9,7 +9,7 @@ use nix::unistd::Pid;
 use roadstead_tests::web::free_port;
 use roadstead_tests::{Cluster, eventually};
 
-use crate::manual::{Example, examples, files, is_as_told, run};
+use crate::manual::{Example, examples, files, matches_expected_line, run};
 
 /// The pages in the order of the list in docs/guides/load-balancer.md: the examples of each build on those before.
 const GUIDE: &str = concat!(
@@ -46,7 +46,7 @@ async fn carry_out(cluster: &Cluster, folder: &Path, example: &Example) -> anyho
         let told: Vec<&String> = told.iter().filter(|line| !line.is_empty()).collect();
         let same = lines.len() >= told.len();
         let mut pairs = told.iter().zip(&lines);
-        let same = same && pairs.all(|(told, line)| is_as_told(told, line));
+        let same = same && pairs.all(|(told, line)| matches_expected_line(told, line));
         ensure!(same, "`{}` printed:\n{printed}", example.command);
         Ok(())
     };
@@ -104,7 +104,7 @@ impl Drop for StandaloneLbGuard<'_> {
 
 #[tokio::test]
 #[ignore = "takes a minute: `make test-long`"]
-async fn every_example_of_the_guide_does_what_it_says() -> anyhow::Result<()> {
+async fn every_example_of_the_guide_prints_its_documented_output() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     let folder = tempfile::tempdir()?;
     let guide = on_free_ports(GUIDE)?;

@@ -92,7 +92,7 @@ async fn a_log_that_is_moved_away_under_load_lacks_no_line() -> anyhow::Result<(
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn a_log_that_cannot_be_opened_yet_keeps_nobody_from_being_served() -> anyhow::Result<()> {
+async fn requests_are_served_while_the_access_log_cannot_be_opened() -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let (port, target) = (free_port()?, free_port()?);
     let mut sample = sample(folder.path(), target).await?;

@@ -45,7 +45,7 @@ pub(crate) fn files(guide: &str) -> impl Iterator<Item = (&str, &str)> {
 }
 
 /// Returns whether a line matches the expected one. Column widths are ignored.
-pub(crate) fn is_as_told(told: &str, line: &str) -> bool {
+pub(crate) fn matches_expected_line(told: &str, line: &str) -> bool {
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     let (told, mut rest) = (words(told), words(line));
     let mut parts = told.split(ANYTHING);
@@ -94,7 +94,7 @@ pub(crate) fn run(cluster: &Cluster, folder: &Path, command: &str) -> anyhow::Re
 
 #[cfg(test)]
 mod tests {
-    use super::is_as_told;
+    use super::matches_expected_line;
 
     #[test]
     fn anything_stands_for_anything_and_the_rest_for_itself() {
@@ -106,7 +106,7 @@ mod tests {
             ("web   /health  …  x", "web  /health  30s  x", true),
             ("open", "opened", false),
         ] {
-            assert_eq!(is_as_told(told, line), same, "{told} on {line}");
+            assert_eq!(matches_expected_line(told, line), same, "{told} on {line}");
         }
     }
 }

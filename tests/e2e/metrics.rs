@@ -15,7 +15,7 @@ const DEADLINE: Duration = Duration::from_secs(60);
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn ctl_cloudwatch_and_prometheus_tell_what_a_service_has_done() -> anyhow::Result<()> {
+async fn ctl_cloudwatch_and_prometheus_report_a_services_metrics() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     let web = Web::start(&cluster.client, 2).await?;
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("e2e/metrics/clients.py");

@@ -115,7 +115,7 @@ status --endpoint localhost:5000";
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn mistakes_say_what_to_do() -> anyhow::Result<()> {
+async fn errors_include_a_next_step() -> anyhow::Result<()> {
     let cluster = Cluster::control_plane_alone().await?;
     for (name, text) in FILES.into_iter().chain([("project.yaml", PROJECT)]) {
         fs::write(cluster.directory().join(name), text)?;

@@ -117,7 +117,7 @@ async fn a_service_that_does_not_start_names_its_cause() -> anyhow::Result<()> {
 
 #[tokio::test]
 #[ignore = "installs Debian 13's Docker: `make test-long`"]
-async fn every_builder_deploys_what_its_inputs_say() -> anyhow::Result<()> {
+async fn every_builder_deploys_an_image_that_matches_its_inputs() -> anyhow::Result<()> {
     run("builders", 1, &[]).await
 }
 

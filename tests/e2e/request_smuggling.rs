@@ -176,30 +176,30 @@ async fn nothing_hides_from(name: &'static str) -> anyhow::Result<()> {
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn nginx_reads_what_was_meant() -> anyhow::Result<()> {
+async fn no_request_is_smuggled_to_nginx() -> anyhow::Result<()> {
     nothing_hides_from(NAMES[0]).await
 }
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn apache_reads_what_was_meant() -> anyhow::Result<()> {
+async fn no_request_is_smuggled_to_apache() -> anyhow::Result<()> {
     nothing_hides_from(NAMES[1]).await
 }
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn gunicorn_reads_what_was_meant() -> anyhow::Result<()> {
+async fn no_request_is_smuggled_to_gunicorn() -> anyhow::Result<()> {
     nothing_hides_from(NAMES[2]).await
 }
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn node_reads_what_was_meant() -> anyhow::Result<()> {
+async fn no_request_is_smuggled_to_node() -> anyhow::Result<()> {
     nothing_hides_from(NAMES[3]).await
 }
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn haproxy_reads_what_was_meant() -> anyhow::Result<()> {
+async fn no_request_is_smuggled_to_haproxy() -> anyhow::Result<()> {
     nothing_hides_from(NAMES[4]).await
 }

@@ -47,7 +47,7 @@ fn definition() -> RegisterTaskDefinitionRequest {
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn until_somebody_removes_them() -> anyhow::Result<()> {
+async fn volumes_persist_until_they_are_deleted() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     let client = &cluster.client;
     let revision = client.register(definition()).await?;
@@ -123,7 +123,7 @@ fn path(path: &Path) -> anyhow::Result<&str> {
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn what_a_backup_has_comes_back_whole_or_not_at_all() -> anyhow::Result<()> {
+async fn a_backup_is_restored_completely_or_not_at_all() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     cluster.client.register(definition()).await?;
     let (whole, cut) = (

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::ensure;
 use roadstead_tests::{Cluster, eventually};
 
-use crate::manual::{Example, examples, is_as_told, run};
+use crate::manual::{Example, examples, matches_expected_line, run};
 
 const TUTORIAL: &str = include_str!("../../docs/getting-started/tutorial.md");
 const DEADLINE: Duration = Duration::from_secs(30);
@@ -31,7 +31,7 @@ fn pattern(line: &str) -> String {
 fn check(example: &Example, printed: &str) -> anyhow::Result<()> {
     let mut lines = printed.lines();
     for shown in example.printed.iter().filter(|line| !line.is_empty()) {
-        let found = lines.any(|line| is_as_told(&pattern(shown), line));
+        let found = lines.any(|line| matches_expected_line(&pattern(shown), line));
         ensure!(
             found,
             "`{}` did not print `{shown}`:\n{printed}",

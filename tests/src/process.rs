@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_killed_role_starts_again_and_ends_when_asked() {
+    async fn a_killed_role_restarts_and_terminates_on_request() {
         let mut role = sleeper("rs-sleeper");
         role.kill().unwrap();
         assert!(role.check_running().is_err());

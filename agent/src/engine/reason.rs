@@ -55,7 +55,7 @@ mod tests {
     use crate::task::ContainerId;
 
     #[test]
-    fn a_failed_pull_is_told_as_ecs_tells_it() {
+    fn a_failed_pull_has_the_stopped_reason_of_ecs() {
         let error = RuntimeError::Pull {
             image: "nowhere/x:1".into(),
             cause: "manifest unknown".into(),
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn a_container_that_takes_too_long_is_told_as_ecs_tells_it() {
+    fn a_container_timeout_has_the_stopped_reason_of_ecs() {
         let error = |transition, milliseconds| RuntimeError::Timeout {
             container: ContainerId::parse("a1-0").unwrap(),
             transition,

@@ -260,7 +260,7 @@ async fn a_runtime_that_is_away_delays_and_fails_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_start_is_told_in_the_words_of_ecs() {
+async fn a_failed_start_has_the_stopped_reason_of_ecs() {
     let mut bench = Bench::new().await;
     for (image, behaviour, reason) in [
         (
@@ -291,7 +291,7 @@ async fn a_failed_start_is_told_in_the_words_of_ecs() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_task_whose_record_cannot_be_written_says_so() {
+async fn a_task_stops_with_a_reason_if_its_record_cannot_be_written() {
     let mut bench = Bench::new().await;
     // Simulates a full disk: the task's directory cannot be created.
     std::fs::write(bench.directory.path().join("a1"), "").unwrap();

@@ -140,7 +140,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_the_agent_can_do_is_among_its_attributes() {
+    fn the_attributes_include_the_agents_capabilities() {
         let address = std::net::Ipv4Addr::LOCALHOST.into();
         let mut config = Config::new("default".into(), "/data".into(), address, "/ctl".into());
         let own = |value: &str| ("stack".to_owned(), value.to_owned());

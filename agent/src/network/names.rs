@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hosts_file_is_changed_in_place_and_keeps_what_is_its_own() {
+    fn a_hosts_file_is_updated_in_place_and_keeps_the_containers_entries() {
         let directory = tempfile::tempdir().unwrap();
         let hosts = directory.path().join("hosts");
         write(&hosts, "x").unwrap();

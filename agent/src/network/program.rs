@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_nft_refuses_is_found_behind_its_warnings() {
+    fn the_error_of_nft_is_found_after_its_warnings() {
         let text = "# Warning: table ip nat is managed by iptables-nft, do not touch!
 /dev/stdin:1:19-19: Error: No such file or directory
 delete element ip x tcp_ports { 80 }

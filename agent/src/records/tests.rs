@@ -84,7 +84,7 @@ fn a_kept_task_is_loaded_again_and_a_forgotten_one_is_not() {
 }
 
 #[test]
-fn what_is_left_of_a_forgotten_task_is_removed() {
+fn a_task_directory_without_a_record_is_removed() {
     let bench = Bench::new();
     bench.write("a1", "0/log", "");
     assert!(bench.records.load().unwrap().tasks.is_empty());
@@ -110,7 +110,7 @@ fn a_record_without_a_version_is_read_and_replaced_by_a_versioned_one() {
 }
 
 #[test]
-fn what_an_older_agent_wrote_last_counts_but_not_about_what_never_changes() {
+fn a_newer_legacy_record_overrides_the_state_but_not_the_definition() {
     let bench = Bench::new();
     let mut task = fixture::full("a1");
     bench.records.keep(&task).unwrap();
@@ -147,7 +147,7 @@ fn a_legacy_copy_never_overrides_the_record_and_is_deleted_by_the_next_write() {
 }
 
 #[test]
-fn an_unreadable_record_is_told_with_the_places_that_can_be_read() {
+fn an_unreadable_record_is_reported_with_its_readable_port_bindings() {
     let bench = Bench::new();
     bench.records.keep(&fixture::task("a1", &["web"])).unwrap();
     let mut future: Value = serde_json::from_str(RUNNING).unwrap();

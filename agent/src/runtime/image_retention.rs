@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_has_had_for_long_enough_goes_unless_it_may_be_started_next() {
+    fn images_past_their_retention_are_removed_unless_needed_next() {
         let next = Idle {
             needed: true,
             ..idle("next", 26 * HOUR)
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_just_pulled_stays_whatever_the_retention_and_the_disk() {
+    fn a_freshly_pulled_image_is_kept_even_on_a_full_disk() {
         let fresh = vec![idle("fresh", Duration::from_secs(30))];
         assert!(surplus(fresh, Duration::ZERO, true).is_empty());
     }

@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn no_line_waits_for_what_the_server_has_taken_and_not_yet_told() {
+    fn no_line_blocks_on_consumed_but_unacknowledged_bytes() {
         let mut windows = Windows::default();
         let window = windows.open(&OpenLogs {
             window: WINDOW,

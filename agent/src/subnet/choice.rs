@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_chosen_before_holds_until_the_host_moves() {
+    fn the_previous_subnet_is_kept_until_a_route_conflicts_with_it() {
         let kept = Some(subnet("10.220.0.0/16"));
         let at = |network| choose(None, kept, "dev0", &[route("eth0", network)]).unwrap();
         assert_eq!(at("192.168.1.0/24"), subnet("10.220.0.0/16"));
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_without_a_free_subnet_is_told_to_name_one() {
+    fn choosing_fails_if_no_subnet_is_free() {
         let all = ["10.0.0.0/8", "172.16.0.0/12", "100.64.0.0/10"].map(|all| route("vpn", all));
         assert!(matches!(
             choose(None, None, "dev0", &all),

@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_container_would_not_get_is_refused_by_name() {
+    fn unsupported_container_settings_are_rejected_by_name() {
         let mut desired = desired("a1", &["web"]);
         let log = |driver: &str| LogConfiguration {
             log_driver: Some(driver.into()),

@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_task_ends_with_what_cannot_happen_any_more() {
+    fn a_task_stops_when_a_dependency_can_no_longer_be_met() {
         let mut task = task("SUCCESS");
         launch(&mut task, 1);
         exit(&mut task, 1, 3);
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_gives_up_on_a_container_that_has_come_far_enough() {
+    fn the_start_timeout_ends_when_the_dependency_is_met() {
         let mut task = task("HEALTHY");
         launch(&mut task, 1);
         assert!(task.start_timeout(1, now()).is_some());
@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn what_others_need_stops_last() {
+    fn dependencies_stop_last() {
         let mut task = task("START");
         launch(&mut task, 1);
         assert!(!task.is_needed(0) && task.is_needed(1));

@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn a_task_is_ready_when_it_serves_what_its_predecessor_served() {
+    fn a_task_is_ready_when_it_serves_its_predecessors_ports() {
         assert_eq!(ready_after(&[], &[], &[], true), Some(0));
         assert_eq!(ready_after(&[80, 81], &[], &[80, 81], true), Some(0));
         assert_eq!(ready_after(&[80, 40001], &[], &[80, 40002], true), Some(0));

@@ -17,7 +17,7 @@ fn checked(command: &str) -> ContainerDefinition {
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn a_check_may_print_and_a_failed_one_says_what_it_printed() {
+async fn a_check_may_print_and_a_failed_one_reports_its_output() {
     let instance = Instance::start().await;
     instance.control_plane.desire(vec![
         task(1, vec![checked("cat /bin/busybox; cat /bin/busybox >&2")]),

@@ -13,7 +13,7 @@ use crate::tasks::{container, health_check, id, port, stopped, task, web};
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn a_task_runs_is_reached_by_its_port_and_stops_when_asked() {
+async fn a_task_runs_is_reachable_on_its_port_and_stops_on_request() {
     let instance = Instance::start().await;
     let desired = task(1, vec![web()]);
     instance.control_plane.desire(vec![desired.clone()]);
@@ -138,7 +138,7 @@ async fn a_task_says_why_it_stopped() {
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn a_container_gets_what_its_definition_says() {
+async fn a_container_gets_the_settings_of_its_definition() {
     let instance = Instance::start().await;
     let script = "echo $FROM_IMAGE $OWN; id -u; id -g; cat /sys/fs/cgroup/memory/memory.limit_in_bytes \
                   /sys/fs/cgroup/memory.max; cat /etc/resolv.conf >&2; sleep 600";

@@ -8,7 +8,7 @@ use crate::tasks::{container, id, task, web};
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn a_container_does_not_reach_what_listens_on_the_machines_loopback() {
+async fn a_container_cannot_reach_the_hosts_loopback_listeners() {
     let instance = Instance::start().await;
     let attacker = container("one", "sleep 600");
     let tasks = vec![task(1, vec![attacker]), task(2, vec![web()])];

@@ -39,7 +39,7 @@ async fn an_image_is_pulled_once_with_a_token_for_all_tasks_that_want_it() {
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn a_registry_may_fail_twice_and_each_task_runs_what_was_pushed_before_it() {
+async fn pulls_survive_two_registry_failures_and_fetch_the_latest_push() {
     let directory = tempfile::tempdir().unwrap();
     let archive = |name: &str| {
         let path = directory.path().join("remote.tar");
@@ -229,7 +229,7 @@ async fn registries_may_do_without_a_trusted_certificate_on_loopback_and_where_i
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn what_docker_saved_runs_once_it_is_imported() {
+async fn an_imported_docker_archive_runs() {
     let instance = Instance::start().await;
     let directory = tempfile::tempdir().unwrap();
     let archive = directory.path().join("saved.tar.gz");

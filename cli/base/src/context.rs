@@ -316,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn a_context_file_that_was_asked_for_must_be_there() {
+    fn an_explicit_context_file_must_exist() {
         let environment = environment("unix:/a", Some("/nonexistent/context.toml".into()));
         let error = find(&globals(&[], None), &environment).unwrap_err();
         assert_eq!(error.to_string(), "cannot read /nonexistent/context.toml");

@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_names_the_file_and_what_is_wrong_with_it() {
+    fn an_input_error_names_the_file_and_its_problems() {
         assert_eq!(
             refusal(br#"{"family": "web", "enableFaultInjection": true, "famly": "web"}"#),
             "web.json is not valid:\n  enableFaultInjection: not supported yet\n  \

@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_converted_is_rejected() {
+    fn unconvertible_expressions_are_rejected() {
         for (crontab, why) in [
             ("0 3 1 * 1", "use two schedules"),
             ("0 3 * * 8", "0 to 7"),

@@ -332,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn the_record_says_whose_containers_go() {
+    fn the_record_selects_the_agent_to_delete() {
         let folder = tempfile::tempdir().unwrap();
         let settings = Settings {
             name: Some("one".into()),

@@ -404,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn the_welcome_says_what_is_up_and_what_to_try() {
+    fn the_welcome_lists_the_running_roles_and_next_steps() {
         let endpoint = "unix:/data/server.sock".parse().unwrap();
         let instance = Instance { id: "0af1".into() };
         let welcome = welcome(Path::new("/data"), &endpoint, "dev", "127.0.0.1", &instance);

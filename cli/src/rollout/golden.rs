@@ -217,7 +217,7 @@ fn failing(reason: &str) -> ServiceView {
 }
 
 #[test]
-fn each_reason_for_a_failed_task_is_said_once() {
+fn each_task_failure_reason_is_printed_once() {
     let (pull, exit) = (
         "CannotPullContainerError: gone",
         "Essential container in task exited",
@@ -275,7 +275,7 @@ fn a_watch_that_joins_late_labels_earlier_failures_until_they_recur() {
 }
 
 #[test]
-fn a_failure_comes_with_what_helps() {
+fn a_task_failure_includes_a_hint() {
     let told = |failure| {
         let lines = Lines::default().after(&failing(failure), "ecs-svc/2", Duration::ZERO);
         let mut lines = lines.into_iter();
@@ -308,7 +308,7 @@ fn a_terminal_shows_why_the_newest_task_failed() {
 }
 
 #[test]
-fn a_rollout_without_load_balancer_says_what_it_waits_for() {
+fn a_rollout_without_a_load_balancer_shows_why_it_waits() {
     let running = view(
         vec![deployment(NEW, 4, 0, "IN_PROGRESS")],
         Vec::new(),

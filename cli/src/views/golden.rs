@@ -290,7 +290,7 @@ fn the_control_plane_as_a_table() {
 }
 
 #[test]
-fn a_control_plane_that_nobody_leads_says_what_that_means() {
+fn a_control_plane_without_a_leader_shows_the_consequences() {
     check(
         &control_plane::status(&fixture::control_plane_without_quorum()),
         &expect![[r#"

@@ -53,7 +53,7 @@ mod tests {
     }
 
     #[test]
-    fn each_cause_is_said_once() {
+    fn each_cause_is_printed_once() {
         let disk = Failure::Disk(io::Error::other("it is full"));
         assert_eq!(
             with_causes(&Failure::Write(Box::new(disk))),

@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_what_reached_no_server_or_was_refused_by_one_has_done_nothing() {
+    async fn only_unsent_or_rejected_requests_are_safe_to_retry() {
         assert!(is_safe_to_retry(&not_leader(None)));
         let nobody = tonic::ConnectError("refused".into());
         assert!(is_safe_to_retry(&Status::from_error(Box::new(nobody))));

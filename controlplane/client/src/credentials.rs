@@ -133,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_saved_is_loaded_and_nobody_else_can_read_the_key() {
+    fn saved_credentials_load_and_only_their_owner_can_read_the_key() {
         let folder = tempfile::tempdir().unwrap();
         let directory = Credentials::directory(folder.path());
         assert_eq!(Credentials::load(&directory).unwrap(), None);

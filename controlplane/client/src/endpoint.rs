@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn tls_without_a_certificate_says_what_to_do() {
+    async fn tls_without_a_certificate_fails_with_a_hint() {
         let endpoint: Endpoint = "https://127.0.0.1:1".parse().unwrap();
         let error = endpoint.connect(None).await.unwrap_err();
         assert!(error.to_string().contains("ctl token create"), "{error}");

@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn expressions_mean_what_they_mean_in_eventbridge() {
+    fn expressions_have_the_semantics_of_eventbridge() {
         let tuesday = time("01-01T12:07");
         for (expression, next) in [
             ("cron(0/15 * * * ? *)", "01-01T12:15"),

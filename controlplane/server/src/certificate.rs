@@ -296,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_fail_at_the_first_handshake_is_refused_before() {
+    fn a_certificate_that_would_fail_handshakes_is_rejected_at_import() {
         use CertificateError::{Early, Expired, Key, Mismatch, NoDomain, Order, Pem, Several};
         let (ca, issuer) = authority();
         let own = leaf(&issuer, &["a.example"], (99, 200));

@@ -406,7 +406,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tasks_keep_what_their_request_says() {
+    fn tasks_keep_the_settings_of_their_request() {
         let request = RunTaskRequest {
             launch_type: Some("FARGATE".to_owned()),
             enable_ecs_managed_tags: Some(true),

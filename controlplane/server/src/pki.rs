@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_cannot_choose_what_it_is_for() {
+    fn a_signing_request_cannot_choose_its_identity() {
         let (state, key) = (state(), KeyPair::generate().unwrap());
         let wish = CertificateParams::new(vec!["server.roadstead".to_owned()]).unwrap();
         let request = wish.serialize_request(&key).unwrap();

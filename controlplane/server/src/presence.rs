@@ -88,7 +88,7 @@ pub(crate) struct Waiting<'a>(&'a Presence, &'a ContainerInstanceId);
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
         let Self(presence, id) = *self;
-        presence.agent_heard(id);
+        presence.record_agent_message(id);
         let waiting = &mut presence.inner.lock().waiting;
         if let Some(others @ 1..) = waiting.remove(id).map(|all| all - 1) {
             waiting.insert(id.clone(), others);
@@ -197,7 +197,7 @@ impl Presence {
     }
 
     /// Records that a message arrived from an agent.
-    pub(crate) fn agent_heard(&self, id: &ContainerInstanceId) {
+    pub(crate) fn record_agent_message(&self, id: &ContainerInstanceId) {
         let inner = &mut *self.inner.lock();
         if let Some(agent) = inner.agents.get_mut(id) {
             agent.heard = inner.clock.now();

@@ -118,7 +118,7 @@ impl Server {
     }
 
     /// Connects as a client that trusts the server but presents no certificate.
-    async fn nobody(&self, authority: &str) -> Channel {
+    async fn anonymous_channel(&self, authority: &str) -> Channel {
         let tls = ClientTlsConfig::new()
             .domain_name(SERVER_NAME)
             .ca_certificate(Certificate::from_pem(authority));
@@ -225,7 +225,7 @@ async fn open_to(channel: &Channel) -> BTreeSet<&'static str> {
 }
 
 #[tokio::test]
-async fn each_certificate_opens_what_its_role_needs_and_nothing_else() {
+async fn each_certificate_grants_access_only_to_the_services_of_its_role() {
     let server = Server::start().await;
     let operator = Applicant::Operator("ada".to_owned());
     let operator = server.credentials("operator", operator).await;
@@ -250,14 +250,14 @@ async fn each_certificate_opens_what_its_role_needs_and_nothing_else() {
     }
     let open = open_to(&server.channel(&operator).await).await;
     assert_eq!(open, ["acm", "console", "ecs", "elb", "membership"].into());
-    let nobody = server.nobody(&operator.authority).await;
+    let nobody = server.anonymous_channel(&operator.authority).await;
     assert_eq!(open_to(&nobody).await, BTreeSet::new());
     let local = server.local.connect().await.unwrap();
     assert_eq!(open_to(&local).await.len(), 8);
 }
 
 #[tokio::test]
-async fn nobody_speaks_for_another() {
+async fn a_role_cannot_impersonate_another() {
     let server = Server::start().await;
     let other = Applicant::Agent("a".repeat(32));
     let agent = server.credentials("agent", other).await;
@@ -419,7 +419,7 @@ async fn an_agent_that_is_known_cannot_be_joined_as_by_another_host() {
 }
 
 #[tokio::test]
-async fn an_agent_or_load_balancer_from_before_0_5_0_is_told_to_upgrade() {
+async fn an_agent_or_load_balancer_from_before_0_5_0_is_rejected_with_an_upgrade_hint() {
     let server = Server::start().await;
     let channel = server.local.connect().await.unwrap();
     let open_sessions = async |is_current| {

@@ -37,7 +37,7 @@ async fn a_log_longer_than_a_snapshot_survives_a_restart() {
 }
 
 #[tokio::test]
-async fn every_server_takes_writes_and_reads_what_another_took() {
+async fn every_server_accepts_writes_and_reads_those_of_the_others() {
     let mut servers = three();
     for server in &mut servers {
         server.start();

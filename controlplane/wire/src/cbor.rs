@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_can_be_read() {
+    fn written_values_round_trip() {
         let body = write(&json!({"Names": ["a", "ü"], "Count": 3, "Threshold": 1.5, "None": null}));
         let number = |text: &str| Value::Number(text.to_owned());
         let text = |text: &str| Value::Text(text.to_owned());

@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn each_message_is_heard_once_and_acknowledged_each_time() {
+    fn each_message_is_delivered_once_and_acknowledged_each_time() {
         let mut channel = DataChannel::default();
         let ready = typed(0, payload::HANDSHAKE_RESPONSE, b"{}");
         let size = typed(1, payload::SIZE, br#"{"cols": 80, "rows": 24}"#);
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_message_is_refused() {
+    fn truncated_and_oversized_messages_are_rejected() {
         let whole = typed(0, payload::OUTPUT, b"abc");
         for length in [0, 3, 35, 119, 122] {
             assert!(

@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_form_is_refused() {
+    fn invalid_forms_are_rejected() {
         assert!(read("a=%ff").contains("parameter a"));
         assert!(read("a=1&a=2").contains("twice"));
         assert!(read(&"a.".repeat(1000)).contains("more than 20"));

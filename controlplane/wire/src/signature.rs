@@ -384,7 +384,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_is_named() {
+    fn missing_parts_of_a_signature_are_named() {
         let unsigned = Request::get("/").body(&b""[..]).unwrap();
         assert_eq!(read(unsigned), Err(SignatureError::Missing));
         let mut half = example("a");

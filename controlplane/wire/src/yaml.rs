@@ -304,14 +304,14 @@ mod tests {
     }
 
     #[test]
-    fn a_merge_gives_way_to_what_is_said_itself() {
+    fn explicit_keys_override_merged_ones() {
         let yaml = "x: &base {a: 1, b: 2}\ny:\n  <<: *base\n  b: 3\n";
         let merged = json::parse(r#"{"b": 3, "a": 1}"#).unwrap();
         assert_eq!(parse(yaml).unwrap().member("y"), Some(&merged));
     }
 
     #[test]
-    fn what_cannot_be_read_is_refused_with_its_line() {
+    fn invalid_yaml_is_rejected_with_its_line() {
         for (yaml, message) in [
             ("a: b: c\n", "line 1"),
             ("a: 1\n  b: 2\n", "line 2"),

@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn what_did_not_happen_is_a_dash_or_minus_one() {
+    fn missing_values_are_a_dash_or_minus_one() {
         let line = Line {
             kind: "http",
             host: "shop.example:8080".into(),

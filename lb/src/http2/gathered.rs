@@ -148,7 +148,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_is_written_waits_until_it_is_sent() {
+    async fn writes_are_buffered_until_they_are_sent() {
         let (mut client, server) = duplex(1024);
         let mut gathered = CoalescingStream::new(server);
         for part in ["one ", "two "] {
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_large_is_sent_in_its_place() {
+    async fn large_writes_are_sent_in_order() {
         let (mut client, server) = duplex(4096);
         let mut gathered = CoalescingStream::new(server);
         let all = [

@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn exactly_one_host_is_asked_for() {
+    fn exactly_one_host_header_is_required() {
         assert_eq!(checked(&[("host", "a")]), Ok(()));
         assert!(matches!(checked(&[]), Err(Refusal::BadRequest(_))));
         assert!(matches!(

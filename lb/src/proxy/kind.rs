@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_call_is_a_post_in_http_2_of_what_grpc_calls_its_own() {
+    fn a_grpc_call_is_an_http_2_post_with_a_grpc_content_type() {
         let kind = |version, method, content_type: &str| {
             let request = Request::builder().version(version).method(method);
             let request = request.header("content-type", content_type).body(());

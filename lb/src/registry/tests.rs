@@ -152,7 +152,7 @@ async fn no_request_begins_in_a_closed_registry_and_those_that_are_left_are_name
 }
 
 #[tokio::test]
-async fn who_joins_a_group_at_work_starts_slowly_and_its_first_targets_do_not() {
+async fn slow_start_applies_to_added_targets_but_not_to_the_first_ones() {
     let slow = Duration::from_secs(600);
     let mut registry = registry();
     let mut update = |targets: &[(&str, u16, Option<i64>)]| {

@@ -274,7 +274,7 @@ fn text() -> impl Strategy<Value = String> {
 
 proptest! {
     #[test]
-    fn a_pattern_matches_what_it_means(pattern in "[ab*?]{0,8}", text in "[abA]{0,8}") {
+    fn patterns_match_like_the_reference_implementation(pattern in "[ab*?]{0,8}", text in "[abA]{0,8}") {
         let heeding = Pattern::heeding(pattern.as_bytes());
         prop_assert_eq!(heeding.matches(text.as_bytes()), means(pattern.as_bytes(), text.as_bytes()));
         let folding = Pattern::folding(&pattern);
@@ -303,7 +303,7 @@ proptest! {
     }
 
     #[test]
-    fn a_redirect_is_one_line_whatever_is_asked(
+    fn a_redirect_location_is_one_line_for_any_request(
         parts in vec(template(), 4),
         is_secure: bool,
         port: u16,

@@ -203,12 +203,12 @@ mod tests {
     }
 
     #[test]
-    fn most_paths_are_what_they_say() {
+    fn an_ordinary_path_has_one_reading() {
         assert!(Readings::from_path("/a/b.c/d").is_none());
     }
 
     #[test]
-    fn of_a_pattern_the_wildcards_stay_apart_from_what_stands_for_their_characters() {
+    fn escaped_wildcard_characters_in_a_pattern_are_literal() {
         let pattern = PathPattern::new("/caf%c3%a9/*%2a");
         assert!(pattern.matches(Reading::Strict("/café/x%2A".as_bytes())));
         assert!(!pattern.matches(Reading::Strict("/café/x*".as_bytes())));
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn what_goes_up_from_a_doubtful_segment_can_be_read_in_more_than_two_ways() {
+    fn dot_dot_after_an_ambiguous_segment_has_more_than_two_readings() {
         for (path, are_more) in [
             ("/x//../admin/u", true),
             ("/x%2Fy/../admin/u", true),

@@ -193,7 +193,7 @@ fn groups_are_chosen_in_proportion_to_their_weights() {
 }
 
 #[test]
-fn a_redirect_keeps_what_it_does_not_change() {
+fn a_redirect_keeps_the_unchanged_parts_of_the_url() {
     let own = Redirect {
         status: StatusCode::FOUND,
         protocol: None,

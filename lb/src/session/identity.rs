@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_node_stays_the_same_and_each_start_is_told_apart() {
+    fn the_node_id_is_stable_and_each_start_has_a_new_incarnation() {
         let directory = tempfile::tempdir().unwrap();
         let data_dir = directory.path().join("lb");
         let first = Identity::load(&data_dir).unwrap();

@@ -63,7 +63,7 @@ fn a_health_check_without_values_has_elbs_defaults() {
 }
 
 #[test]
-fn a_table_that_cannot_be_followed_is_refused_and_the_error_names_what_is_wrong() {
+fn an_invalid_table_is_rejected_with_its_problem() {
     assert_eq!(
         refused(|table| table.listeners[0].port = 70_000),
         "listener front has port 70000; a port is 1 to 65535"
@@ -109,7 +109,7 @@ fn a_table_that_cannot_be_followed_is_refused_and_the_error_names_what_is_wrong(
 }
 
 #[test]
-fn targets_are_asked_as_they_are_spoken_to_if_nothing_else_is_said() {
+fn health_checks_default_to_the_protocol_of_the_targets() {
     use crate::health::ProbeKind::{Connection, Grpc, Http1, Http2};
     use crate::protocol::Transport::{Plain, Tls};
     let asked = |protocol: &str, version: &str, check: &str| {

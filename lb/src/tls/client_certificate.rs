@@ -126,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_target_is_told_what_alb_tells() {
+    fn client_certificate_headers_match_those_of_alb() {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.serial_number = Some(SerialNumber::from(0x0003_a5b1));
         params.distinguished_name = DistinguishedName::new();

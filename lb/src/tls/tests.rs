@@ -37,7 +37,7 @@ fn a_certificate_is_read_with_the_names_it_is_good_for() {
 }
 
 #[test]
-fn a_certificate_that_cannot_be_shown_is_refused_for_what_is_wrong() {
+fn an_unusable_certificate_is_rejected_with_its_problem() {
     let refused = |change: fn(&mut lb::Certificate)| {
         let mut certificate = certificate("a", &["a.net"]);
         change(&mut certificate);
@@ -78,7 +78,7 @@ fn the_refusal_of_a_table_names_its_certificate() {
 }
 
 #[test]
-fn a_listener_has_what_its_protocol_needs_and_nothing_else() {
+fn a_listener_has_exactly_the_tls_settings_that_its_protocol_needs() {
     let mut keyring = Keyring::new();
     keyring
         .take(&table(&[certificate("a", &["a.net"])]))

@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_target_believes_comes_under_no_other_name() {
+    fn other_spellings_of_trusted_headers_are_detected() {
         for (name, pretends) in [
             ("x_forwarded_for", true),
             ("x-forwarded_proto", true),

@@ -70,7 +70,7 @@ fn equal_weights_give_several_addresses_and_others_give_one() {
 }
 
 #[test]
-fn what_is_missing_is_told_from_what_is_not_ours() {
+fn a_missing_name_is_distinguished_from_a_foreign_zone() {
     use RecordType::{A, AAAA, AXFR, NS};
     use ResponseCode::{NXDomain, NoError, Refused};
     let zones = zones(&[

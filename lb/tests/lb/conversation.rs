@@ -39,7 +39,7 @@ async fn a_client_that_still_sends_gets_its_answer_and_no_reset() {
 }
 
 #[tokio::test]
-async fn who_waits_to_be_told_to_go_on_is_told_the_answer_if_there_is_one_before() {
+async fn expect_continue_gets_an_early_final_response() {
     let lb = Lb::start(&[]).await;
     let mut connection = lb.connect().await;
     connection
@@ -123,7 +123,7 @@ async fn empty_lines_are_no_request_that_takes_too_long() {
 }
 
 #[tokio::test]
-async fn a_body_that_came_with_its_head_does_not_end_the_connection_of_who_is_refused() {
+async fn a_rejected_request_with_a_buffered_body_keeps_its_connection() {
     let lb = Lb::start(&[]).await;
     let mut connection = lb.connect().await;
     for _ in 0..3 {
@@ -133,7 +133,7 @@ async fn a_body_that_came_with_its_head_does_not_end_the_connection_of_who_is_re
 }
 
 #[tokio::test]
-async fn an_answer_says_when_it_was_given_and_by_whom_if_no_target_says_it() {
+async fn every_response_has_a_date_and_only_our_own_have_a_server_header() {
     let backend = Backend::raw(|mut stream, _number| async move {
         request(&mut stream).await;
         let answer = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";

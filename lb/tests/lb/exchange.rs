@@ -88,7 +88,7 @@ async fn a_get_with_a_body_of_unknown_length_keeps_it() {
 }
 
 #[tokio::test]
-async fn what_is_no_sound_answer_is_a_failure_of_its_target() {
+async fn a_malformed_response_counts_as_a_target_failure() {
     let answer = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\nContent-Length: 3\r\n\r\nokk";
     let backend = answering(answer, false).await;
     let mut lb = Lb::start(&[target("b", backend.address)]).await;

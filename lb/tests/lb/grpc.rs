@@ -178,7 +178,7 @@ async fn many_messages_for_many_in_turns() {
 }
 
 #[tokio::test]
-async fn a_method_that_is_not_there_is_told_by_the_target() {
+async fn the_target_reports_an_unimplemented_method() {
     let (_lb, _backend, mut client) = start().await;
     ready(&mut client).await;
     let call = client.unary(
@@ -238,7 +238,7 @@ async fn a_call_may_be_silent_for_longer_than_other_requests() {
 }
 
 #[tokio::test]
-async fn targets_of_grpc_get_only_what_may_be_a_call() {
+async fn grpc_targets_receive_only_grpc_requests() {
     let (lb, _backend, mut client) = start().await;
     assert_eq!(get(lb.address, "/").await.status, 464);
     let mut connection = lb.connect().await;

@@ -190,7 +190,7 @@ async fn a_target_is_drained_only_when_the_predecessor_too_has_let_go_of_it() {
 }
 
 #[tokio::test]
-async fn what_was_drained_is_not_any_more_while_a_successor_may_begin_to_serve() {
+async fn drained_targets_are_not_reported_while_a_successor_may_start_serving() {
     let backend = Backend::text("hello").await;
     let directory = tempfile::tempdir().unwrap();
     let control_plane = FakeControlPlane::start(directory.path());

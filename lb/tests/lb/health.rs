@@ -158,7 +158,7 @@ fn by(protocol: &str) -> lb::HealthCheck {
 }
 
 #[tokio::test]
-async fn a_target_of_http_2_is_asked_in_http_2() {
+async fn an_http_2_target_is_probed_with_http_2() {
     let backend = Backend::http2(usize::MAX, |request: Request<Incoming>| async move {
         assert_eq!(request.uri().path(), "/");
         text("well")
@@ -169,7 +169,7 @@ async fn a_target_of_http_2_is_asked_in_http_2() {
 }
 
 #[tokio::test]
-async fn a_target_of_grpc_is_asked_by_a_call_and_its_status_decides() {
+async fn a_grpc_target_is_probed_with_a_call_and_its_status_decides() {
     let backend = Backend::http2(usize::MAX, |request: Request<Incoming>| async move {
         assert_eq!(request.uri().path(), "/AWS.ALB/healthcheck");
         assert_eq!(body_of(request).await.as_ref(), [0; 5]);
@@ -191,7 +191,7 @@ async fn a_target_of_grpc_is_asked_by_a_call_and_its_status_decides() {
 }
 
 #[tokio::test]
-async fn a_target_may_be_asked_for_a_connection_and_nothing_more() {
+async fn a_tcp_probe_only_connects() {
     let backend = Backend::raw(|mut stream, _| async move {
         assert!(!request(&mut stream).await, "nothing is sent");
     })
@@ -201,7 +201,7 @@ async fn a_target_may_be_asked_for_a_connection_and_nothing_more() {
 }
 
 #[tokio::test]
-async fn a_target_may_be_asked_over_tls_whoever_its_certificate_is_of() {
+async fn a_tls_probe_accepts_any_certificate() {
     let acceptor = acceptor("some.example");
     let backend = Backend::raw(move |stream, _| {
         let acceptor = acceptor.clone();

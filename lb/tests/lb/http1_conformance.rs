@@ -69,7 +69,7 @@ async fn last_is(connection: &mut Connection, status: u16) -> Result<(), String>
 }
 
 #[tokio::test]
-async fn what_no_target_may_get_is_refused_and_ends_its_connection() {
+async fn an_invalid_request_is_rejected_and_closes_its_connection() {
     let backend = Backend::text("hello").await;
     let lb = Lb::start(&[target("b", backend.address)]).await;
     let mut failures = Vec::new();
@@ -99,7 +99,7 @@ async fn passed(recorder: &mut Recorder, lb: &Lb, request: &str) -> Result<Strin
 }
 
 #[tokio::test]
-async fn a_target_sees_what_a_request_says_and_nothing_of_its_connection() {
+async fn a_target_receives_the_request_without_hop_by_hop_headers() {
     let mut recorder = Recorder::start().await;
     let lb = Lb::start(&[target("b", recorder.address())]).await;
     let mut failures = Vec::new();
@@ -205,7 +205,7 @@ fn without_ours(answer: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_client_gets_what_an_answer_says_or_that_there_is_none() {
+async fn a_client_receives_the_targets_response_or_an_error() {
     let cases = answers();
     let given = cases.iter().map(|case| case.answer.clone());
     let backend = answering(given.collect()).await;
@@ -292,7 +292,7 @@ async fn a_body_that_breaks_off_is_never_whole_for_its_target() {
 }
 
 #[tokio::test]
-async fn who_waits_to_be_told_to_go_on_is_told_and_nobody_else() {
+async fn only_clients_that_expect_100_continue_receive_it() {
     let mut recorder = Recorder::of_parts().await;
     let lb = Lb::start(&[target("b", recorder.address())]).await;
     let mut failures = Vec::new();
@@ -327,7 +327,7 @@ async fn who_waits_to_be_told_to_go_on_is_told_and_nobody_else() {
 }
 
 #[tokio::test]
-async fn what_comes_on_one_connection_is_answered_in_order_and_to_its_end() {
+async fn pipelined_requests_are_answered_completely_and_in_order() {
     let backend = Backend::http(|request| async move {
         let line = format!("{} {} ", request.method(), request.uri().path());
         text([line.as_bytes(), &body_of(request).await].concat())

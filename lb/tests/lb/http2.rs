@@ -198,7 +198,7 @@ async fn at_the_deadline_a_request_is_cut_and_the_others_of_its_connection_go_on
 }
 
 #[tokio::test]
-async fn at_the_deadline_an_answer_that_nobody_reads_is_cut_and_the_connection_stays() {
+async fn an_unread_response_is_reset_at_the_deadline_and_the_connection_stays_open() {
     let backend = Backend::http(|request| async move {
         match request.uri().path() {
             "/big" => text(vec![b'x'; 64 * 1024 * 1024]),
@@ -325,7 +325,7 @@ async fn a_target_that_breaks_off_its_answer_breaks_off_the_request_alone() {
 }
 
 #[tokio::test]
-async fn what_is_refused_is_refused_for_one_request() {
+async fn a_rejection_affects_only_its_own_stream() {
     let backend = Backend::text("hello").await;
     let change = |config: &mut roadstead_lb::Config| config.max_header_bytes = 4096;
     let lb = Lb::start_with(&[target("b", backend.address)], change).await;

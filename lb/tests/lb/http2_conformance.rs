@@ -59,7 +59,7 @@ fn window(stream: u32, increment: u32) -> Frame {
 }
 
 #[tokio::test]
-async fn what_breaks_a_connection_ends_it_with_its_code() {
+async fn a_connection_error_closes_the_connection_with_its_code() {
     let (lb, _backend) = served().await;
     let mut others = Vec::new();
     for (name, frames, exact) in connection_errors() {
@@ -124,7 +124,7 @@ async fn connect_is_not_for_a_proxy_of_none() {
 }
 
 #[tokio::test]
-async fn who_says_nothing_for_a_while_may_still_begin() {
+async fn an_idle_connection_can_still_send_its_preface() {
     let (lb, _backend) = served().await;
     let mut connection = Frames::silent(lb.address).await;
     // Serve other connections, so that this one is idle and has freed its buffers.
@@ -138,7 +138,7 @@ async fn who_says_nothing_for_a_while_may_still_begin() {
 }
 
 #[tokio::test]
-async fn what_must_be_ignored_or_answered_is() {
+async fn unknown_frames_are_ignored_and_control_frames_are_answered() {
     let (lb, _backend) = served().await;
     let mut connection = Frames::open(lb.address).await;
     // 4.1: an unknown kind, and unknown flags; 5.3.2: priorities; 6.5.2: an unknown setting.

@@ -35,7 +35,7 @@ async fn exchange(lb: &Lb, expectations: &[&str]) {
 }
 
 #[tokio::test]
-async fn who_waits_is_told_to_go_on_when_a_target_takes_the_body() {
+async fn continue_is_sent_when_a_target_accepts_the_body() {
     let backend = Backend::echo().await;
     let lb = Lb::start(&[target("b", backend.address)]).await;
     for expectations in [
@@ -48,7 +48,7 @@ async fn who_waits_is_told_to_go_on_when_a_target_takes_the_body() {
 }
 
 #[tokio::test]
-async fn who_waits_is_told_to_go_on_when_a_target_takes_the_body_in_a_task_of_its_own() {
+async fn continue_is_sent_when_an_http_2_target_accepts_the_body() {
     let backend =
         Backend::http2(usize::MAX, |request| async { text(body_of(request).await) }).await;
     let mut lb = Lb::start(&[]).await;
@@ -61,7 +61,7 @@ async fn who_waits_is_told_to_go_on_when_a_target_takes_the_body_in_a_task_of_it
 }
 
 #[tokio::test]
-async fn who_waits_is_told_the_answer_if_there_is_one_before() {
+async fn an_early_final_response_replaces_continue() {
     let lb = Lb::start(&[]).await;
     let mut connection = Frames::open(lb.address).await;
     connection.send(waiting(&["100-continue"]).bytes()).await;
@@ -75,7 +75,7 @@ async fn who_waits_is_told_the_answer_if_there_is_one_before() {
 }
 
 #[tokio::test]
-async fn who_does_not_wait_is_not_told() {
+async fn continue_is_not_sent_if_the_body_has_arrived() {
     let backend = Backend::echo().await;
     let lb = Lb::start(&[target("b", backend.address)]).await;
     let mut connection = Frames::open(lb.address).await;

@@ -53,7 +53,7 @@ async fn start(targets: &[lb::Target], change: impl FnOnce(&mut Config)) -> Lb {
 }
 
 #[tokio::test]
-async fn what_a_guess_could_find_out_is_never_indexed() {
+async fn sensitive_headers_are_never_indexed() {
     // RFC 7541 6.2.3, with the static table indexes of the names (Appendix A).
     const AUTHORIZATION: &[u8] = &[0x1f, 23 - 15];
     const COOKIE: &[u8] = &[0x1f, 32 - 15];
@@ -326,7 +326,7 @@ async fn a_call_on_which_nothing_moves_is_a_504_and_one_whose_client_stops_a_408
 }
 
 #[tokio::test]
-async fn a_client_is_told_for_which_reason_a_target_has_broken_its_answer_off() {
+async fn the_reset_code_of_a_target_reaches_the_client() {
     let (release, gate) = watch::channel(false);
     let backend = Backend::http2(usize::MAX, move |_request: Request<Incoming>| {
         let mut gate = gate.clone();

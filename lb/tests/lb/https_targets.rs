@@ -256,7 +256,7 @@ async fn swaps_of_targets_under_load_lose_no_request_over_tls_either() {
 }
 
 #[tokio::test]
-async fn targets_are_asked_how_they_fare_as_requests_are_sent() {
+async fn probes_use_the_same_protocol_as_requests() {
     for (version, acceptor, code) in [
         ("HTTP1", acceptor("target.example"), "200"),
         ("HTTP2", offering(&[b"h2"]), "200"),

@@ -60,7 +60,7 @@ async fn an_interim_answer_comes_before_the_final_one_over_http_2_too() {
 }
 
 #[tokio::test]
-async fn a_target_that_hints_without_end_is_heard_for_a_while() {
+async fn interim_responses_are_forwarded_up_to_a_limit() {
     let interim = format!("HTTP/1.1 100 Continue\r\n\r\n{}", HINTS.repeat(100));
     let (backend, release) = hinting(interim).await;
     release.send_replace(true);

@@ -232,7 +232,7 @@ async fn a_connection_ends_at_its_age_with_notice() {
 }
 
 #[tokio::test]
-async fn more_requests_than_may_be_under_way_are_told_to_come_again() {
+async fn requests_above_the_concurrency_limit_are_rejected() {
     let (backend, mut arrivals, release) = Backend::slow().await;
     let change = |config: &mut Config| {
         config.workers = 1;
@@ -268,7 +268,7 @@ async fn use_up_allowance(lb: &Lb, since: Instant, remaining: u64) -> Answer {
 }
 
 #[tokio::test]
-async fn a_client_that_asks_too_often_gets_a_429_and_is_told_when_to_come_again() {
+async fn a_rate_limited_client_gets_a_429_with_retry_after() {
     let (lb, _backend) = with_listener(|listener| {
         listener.requests_per_second = 1;
         listener.burst = 2;
@@ -309,7 +309,7 @@ async fn a_rate_limit_that_counts_another_region_as_one_client_is_reported() {
 }
 
 #[tokio::test]
-async fn a_new_table_does_not_give_back_what_a_client_has_used_up() {
+async fn a_new_table_does_not_reset_a_clients_rate_limit() {
     let (mut lb, _backend) = with_listener(|listener| {
         listener.requests_per_second = 1;
         listener.burst = 1;
@@ -322,7 +322,7 @@ async fn a_new_table_does_not_give_back_what_a_client_has_used_up() {
 }
 
 #[tokio::test]
-async fn who_is_not_let_in_is_disconnected_before_a_byte() {
+async fn a_denied_client_is_disconnected_without_a_response() {
     let (mut lb, _backend) = with_listener(|listener| {
         listener.denied_source_ips = vec!["127.0.0.0/8".to_owned()];
     })
@@ -372,7 +372,7 @@ async fn a_full_target_makes_requests_wait_and_no_more_of_them_than_may() {
 }
 
 #[tokio::test]
-async fn a_full_target_that_nobody_waits_for_is_a_503() {
+async fn a_full_target_without_a_queue_is_a_503() {
     let (backend, mut arrivals, release) = Backend::slow().await;
     let change = |group: &mut lb::TargetGroup| group.requests_per_target = 1;
     let lb = with_group(change, &[target("b", backend.address)]).await;
@@ -406,7 +406,7 @@ async fn a_request_that_has_no_target_waits_for_one_to_come() {
 }
 
 #[tokio::test]
-async fn nobody_waits_longer_than_the_group_says() {
+async fn a_queued_request_times_out_after_the_groups_limit() {
     let change = |group: &mut lb::TargetGroup| {
         group.waiting = 10;
         group.waiting_seconds = 1;

@@ -16,7 +16,7 @@ async fn without_a_target_the_answer_is_503() {
 }
 
 #[tokio::test]
-async fn what_has_passed_more_than_thirty_proxies_is_a_463() {
+async fn a_request_through_more_than_thirty_proxies_is_a_463() {
     let backend = Backend::text("hello").await;
     let lb = Lb::start(&[target("b", backend.address)]).await;
     let mut connection = lb.connect().await;
@@ -157,7 +157,7 @@ async fn an_answer_that_comes_before_the_end_of_a_body_is_the_last() {
 }
 
 #[tokio::test]
-async fn what_is_in_bodies_stays_as_it_is_however_requests_are_cut() {
+async fn bodies_are_unchanged_however_requests_are_split() {
     let backend = Backend::http(|request| async move { text(body_of(request).await) }).await;
     let lb = Lb::start(&[target("b", backend.address)]).await;
     let get = "GET / HTTP/1.1\r\nHost: a\r\n\r\n";

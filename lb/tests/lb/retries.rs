@@ -123,7 +123,7 @@ async fn a_get_goes_to_another_target_when_a_new_connection_ends_without_an_answ
 }
 
 #[tokio::test]
-async fn a_get_that_ends_whoever_reads_it_is_read_twice_and_no_more() {
+async fn a_get_that_crashes_its_targets_is_sent_at_most_twice() {
     for number in [1, 2, 4] {
         let requests = Arc::default();
         let mut backends = Vec::new();
@@ -142,7 +142,7 @@ async fn a_get_that_ends_whoever_reads_it_is_read_twice_and_no_more() {
 
 /// Models a request that exhausts memory: the target works on it for a while and then dies.
 #[tokio::test]
-async fn a_get_that_ends_whoever_works_on_it_spares_the_last_target() {
+async fn a_get_that_crashes_its_targets_spares_the_last_one() {
     for (number, read) in [(1, 1), (2, 1), (3, 2)] {
         let requests = Arc::<AtomicUsize>::default();
         let mut backends = Vec::new();

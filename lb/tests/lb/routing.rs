@@ -84,7 +84,7 @@ async fn a_target_sees_the_client_and_the_host_and_nothing_that_concerns_one_hop
 }
 
 #[tokio::test]
-async fn what_concerns_the_hop_to_the_target_does_not_reach_the_client() {
+async fn hop_by_hop_response_headers_do_not_reach_the_client() {
     let backend = Backend::raw(|mut stream, _| async move {
         assert!(request(&mut stream).await);
         let answer = "HTTP/1.1 200 OK\r\nConnection: close, X-Hop\r\nX-Hop: 1\r\nX-End: 2\r\n\

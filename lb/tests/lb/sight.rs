@@ -80,7 +80,7 @@ async fn every_answer_is_counted_for_its_listener_target_group_and_target() {
 }
 
 #[tokio::test]
-async fn what_the_load_balancer_answers_itself_is_counted_apart() {
+async fn the_load_balancers_own_responses_are_counted_separately() {
     let metrics = free_address();
     let change = |config: &mut Config| config.metrics = Some(metrics);
     let lb = Lb::start_with(&[target("gone", free_address())], change).await;
@@ -95,7 +95,7 @@ async fn what_the_load_balancer_answers_itself_is_counted_apart() {
 }
 
 #[tokio::test]
-async fn what_was_counted_goes_on_with_a_new_table() {
+async fn counters_survive_a_new_table() {
     let backend = Backend::text("hello").await;
     let metrics = free_address();
     let change = |config: &mut Config| config.metrics = Some(metrics);
@@ -109,7 +109,7 @@ async fn what_was_counted_goes_on_with_a_new_table() {
 }
 
 #[tokio::test]
-async fn a_report_has_what_targets_do_and_what_their_last_probe_came_to() {
+async fn a_report_has_each_targets_counters_and_last_probe_result() {
     let backend = Backend::text("hello").await;
     let mut lb = Lb::start(&[target("b", backend.address)]).await;
     lb.change(|table| table.target_groups[0].health_check = Some(lb::HealthCheck::default()));
@@ -332,7 +332,7 @@ async fn a_line_can_be_as_alb_writes_it() {
 }
 
 #[tokio::test]
-async fn an_access_log_that_nobody_takes_holds_no_request_up() {
+async fn a_blocked_access_log_does_not_delay_requests() {
     // More lines than the log queue and the pipe can buffer.
     const REQUESTS: usize = 12_000;
     const AT_ONCE: usize = 500;

@@ -138,7 +138,7 @@ async fn a_request_keeps_waiting_for_the_only_target() {
 }
 
 #[tokio::test]
-async fn what_overflows_a_target_is_told_to_come_again_and_not_sent_where_it_fails() {
+async fn overflow_from_a_full_target_is_rejected_and_not_sent_to_a_failing_one() {
     let (slow, mut arrivals, release) = Backend::slow().await;
     let gone = free_address();
     let mut lb = Lb::start(&[target("slow", slow.address)]).await;

@@ -72,7 +72,7 @@ async fn bytes_pass_both_ways_and_each_way_ends_by_itself() {
 }
 
 #[tokio::test]
-async fn what_is_reset_on_one_side_does_not_end_in_order_on_the_other() {
+async fn a_reset_is_not_forwarded_as_a_clean_close() {
     let (ended, mut ends) = tokio::sync::watch::channel(None);
     let backend = Backend::raw(move |mut stream, _| {
         let ended = ended.clone();
@@ -173,7 +173,7 @@ async fn the_name_that_a_client_of_tls_asks_for_chooses_the_group_and_tls_is_its
 }
 
 #[tokio::test]
-async fn who_speaks_no_tls_asks_for_no_name() {
+async fn a_connection_without_tls_matches_no_server_name() {
     let backend = echo().await;
     let lb = start(&[target("b", backend.address)], |table| {
         let by_name = rule(&["*.example"], &[], &[("none", 1)]);
@@ -209,7 +209,7 @@ async fn a_drain_waits_for_connections_and_cuts_them_at_its_end() {
 }
 
 #[tokio::test]
-async fn targets_are_told_whose_connection_they_get() {
+async fn targets_receive_a_proxy_protocol_header() {
     for (version, length) in [(1, None), (2, Some(28))] {
         let (told, mut heard) = tokio::sync::watch::channel(Vec::new());
         let backend = Backend::raw(move |mut stream, _| {
@@ -284,7 +284,7 @@ async fn a_health_check_begins_as_the_connections_of_its_group_do() {
 }
 
 #[tokio::test]
-async fn the_proxy_before_us_says_whose_request_it_is() {
+async fn a_proxy_protocol_header_sets_the_client_address() {
     let backend = Backend::http(|request| async move {
         text(request.headers()["x-forwarded-for"].as_bytes().to_vec())
     })

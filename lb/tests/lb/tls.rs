@@ -32,7 +32,7 @@ fn has_shown(stream: &TlsStream<TcpStream>, certificate: &lb::Certificate) -> bo
 }
 
 #[tokio::test]
-async fn https_is_served_in_both_versions_and_the_target_is_told() {
+async fn https_is_served_with_both_tls_versions_and_sets_x_forwarded_proto() {
     let backend = Backend::http(|request| async move {
         let scheme = &request.headers()["x-forwarded-proto"];
         text(scheme.to_str().unwrap().to_owned())
@@ -178,7 +178,7 @@ async fn where_clients_are_checked_only_those_with_a_certificate_are_served() {
 }
 
 #[tokio::test]
-async fn a_target_is_told_of_a_clients_certificate_and_by_nobody_else() {
+async fn client_certificate_headers_reach_the_target_and_cannot_be_forged() {
     let backend = Backend::http(|request| async move {
         let header = |name: &str| {
             let value = request.headers().get(name);

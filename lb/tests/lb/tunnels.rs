@@ -84,7 +84,7 @@ async fn a_tunnel_carries_bytes_both_ways_until_each_side_has_ended() {
 }
 
 #[tokio::test]
-async fn what_a_client_sends_right_behind_its_request_is_not_lost() {
+async fn bytes_sent_directly_after_an_upgrade_request_are_forwarded() {
     let backend = websocket().await;
     let lb = Lb::start(&[target("b", backend.address)]).await;
     let mut connection = lb.connect().await;
@@ -129,7 +129,7 @@ async fn any_other_answer_is_an_ordinary_one() {
 }
 
 #[tokio::test]
-async fn a_switch_to_what_was_not_asked_for_is_a_502() {
+async fn a_switch_to_an_unrequested_protocol_is_a_502() {
     let backend = Backend::raw(|mut stream, _| async move {
         head(&mut stream).await;
         stream.write_all(SWITCH.as_bytes()).await.unwrap();
@@ -169,7 +169,7 @@ async fn a_target_is_not_drained_before_its_tunnel_has_ended() {
 }
 
 #[tokio::test]
-async fn at_the_deadline_a_tunnel_is_cut_even_if_nobody_reads() {
+async fn a_tunnel_is_closed_at_the_deadline_even_if_the_client_does_not_read() {
     let backend = websocket().await;
     let flood = Backend::raw(|mut stream, _| async move {
         head(&mut stream).await;

@@ -112,7 +112,7 @@ async fn an_answer_may_have_as_many_headers_as_its_target_likes() {
 }
 
 #[tokio::test]
-async fn who_must_upgrade_is_told_to_what() {
+async fn a_426_response_keeps_its_upgrade_header() {
     let backend = saying(
         "HTTP/1.1 426 Upgrade Required\r\nConnection: upgrade, close\r\nUpgrade: websocket\r\nContent-Length: 0\r\n\r\n",
     )

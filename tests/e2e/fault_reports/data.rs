@@ -9,7 +9,7 @@ use roadstead_tests::process::Process;
 use roadstead_tests::{Hosts, binaries, eventually};
 use serde_json::{Value, json};
 
-use super::{DEADLINE, apply, cluster, ctl, ctl_json, only_task, until_told};
+use super::{DEADLINE, apply, cluster, ctl, ctl_json, only_task, wait_for_output};
 
 const PASSPHRASE: &str = "a passphrase for this test\n";
 const DATABASE: &str = "shop-app";
@@ -52,12 +52,12 @@ async fn a_bind_mounted_database_survives_a_stalled_agent_and_stays_on_its_host(
         .role(Role::Agent)?
         .signal(Signal::SIGSTOP)?;
     hosts[host].cut_off()?;
-    let status = until_told(&hosts, "status", "service shop-app is down").await?;
+    let status = wait_for_output(&hosts, "status", "service shop-app is down").await?;
     ensure!(
         status.contains("whose agent is not connected") && !status.contains("UDP"),
         "{status}"
     );
-    until_told(&hosts, "why shop-app", "0 running, 1 desired").await?;
+    wait_for_output(&hosts, "why shop-app", "0 running, 1 desired").await?;
     ensure!(
         ctl(&hosts, "doctor").is_err(),
         "`ctl doctor` reports no problem"
@@ -137,7 +137,7 @@ async fn a_cloned_host_is_rejected_and_both_addresses_are_named() -> anyhow::Res
         "registered at {}, and an agent at {address}",
         hosts[1].address()
     );
-    until_told(&hosts, "status", &both).await?;
+    wait_for_output(&hosts, "status", &both).await?;
     eventually(DEADLINE, "the clone's own error", async || {
         Ok(clone
             .log_tail()
@@ -182,14 +182,14 @@ async fn a_database_waits_instead_of_starting_empty_after_the_servers_are_restor
     );
     hosts[0].ctl(&Vec::from_iter(restore.split(' ')), PASSPHRASE)?;
     hosts.host(0).start_server()?;
-    until_told(
+    wait_for_output(
         &hosts,
         "service update shop-app --desired-count 1 --no-wait",
         DATABASE,
     )
     .await?;
     let advice = format!("ctl volume use shop_data {copy}");
-    let status = until_told(&hosts, "status", &advice).await?;
+    let status = wait_for_output(&hosts, "status", &advice).await?;
     ensure!(status.contains("service shop-app is down"), "{status}");
     let listed = ctl_json(&hosts, "volume copies")?;
     let only = &listed["copies"][0];

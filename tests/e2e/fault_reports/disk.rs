@@ -3,7 +3,7 @@
 use anyhow::ensure;
 use roadstead_tests::Hosts;
 
-use super::{ctl, until_told};
+use super::{ctl, wait_for_output};
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
@@ -17,13 +17,13 @@ async fn tasks_that_fill_the_disk_are_evicted_and_named() -> anyhow::Result<()> 
         "service create filler --image sample:v1 --desired-count 4 --env AT_START=/fill?mib=4096",
     )?;
 
-    let status = until_told(&hosts, "status", "Evicted: the task wrote").await?;
+    let status = wait_for_output(&hosts, "status", "Evicted: the task wrote").await?;
     ensure!(status.contains("service filler is"), "{status}");
     ctl(&hosts, "service delete filler --force")?;
     let log = std::fs::read_to_string(hosts[0].data_directory("controlplane.log"))?;
     ensure!(!log.contains("the disk is full"), "{log}");
     ctl(&hosts, "service create web --image sample:v1")?;
-    until_told(&hosts, "why web", "1 running").await?;
+    wait_for_output(&hosts, "why web", "1 running").await?;
     hosts.finish().await
 }
 
@@ -38,12 +38,12 @@ async fn a_filling_disk_names_the_space_of_deleted_volumes() -> anyhow::Result<(
     hosts[0].shell(&format!(
         "cd {disk}; head -c 4500000 /dev/urandom >file; tar -cf old.tar file"
     ))?;
-    until_told(&hosts, &format!("volume restore old {disk}/old.tar"), "").await?;
+    wait_for_output(&hosts, &format!("volume restore old {disk}/old.tar"), "").await?;
     ctl(&hosts, "volume delete old")?;
     hosts[0].shell(&format!(
         "cd {disk}; fallocate -l $(($(df --output=avail -m . | tail -1) - 120))M ballast"
     ))?;
 
-    until_told(&hosts, "status", "It holds 5 MiB of deleted volumes: old.").await?;
+    wait_for_output(&hosts, "status", "It holds 5 MiB of deleted volumes: old.").await?;
     hosts.finish().await
 }

@@ -6,7 +6,7 @@ use anyhow::{Context as _, ensure};
 use roadstead_tests::{Hosts, eventually};
 use serde_json::json;
 
-use super::{DEADLINE, apply, cluster, ctl, only_task, until_told};
+use super::{DEADLINE, apply, cluster, ctl, only_task, wait_for_output};
 
 /// A host that is not part of the cluster.
 const OUTSIDER: usize = 2;
@@ -48,7 +48,7 @@ async fn only_the_cluster_reaches_a_host_port_that_exists_for_a_load_balancer() 
         &json!({"image": "sample:v1", "ports": ["127.0.0.1:6379:8080"], "deploy": monitor}),
     )?;
     ctl(&hosts, "service create open --image sample:v1 --port 8080")?;
-    until_told(&hosts, "why open", "1 running").await?;
+    wait_for_output(&hosts, "why open", "1 running").await?;
     let (private, open) = (host_port(&hosts, "shop-app")?, host_port(&hosts, "open")?);
 
     until_reached(&hosts, OUTSIDER, 1, open, true).await?;
@@ -92,7 +92,7 @@ async fn the_security_groups_of_a_load_balancer_choose_its_clients() -> anyhow::
         &hosts,
         "listener create --load-balancer office --port 8000 --fixed-response 200",
     )?;
-    until_told(
+    wait_for_output(
         &hosts,
         "status",
         "load balancer office admits any client on TCP 8000",

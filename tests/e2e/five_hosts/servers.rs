@@ -79,7 +79,7 @@ async fn the_leader_is_removed_from_the_host_of_another_server() -> anyhow::Resu
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn who_joined_the_first_server_goes_on_and_starts_again_without_it() -> anyhow::Result<()> {
+async fn roles_that_joined_the_first_server_run_and_restart_without_it() -> anyhow::Result<()> {
     const FIRST: usize = 0;
     let mut hosts = Hosts::new(4)?;
     hosts.start_control_plane(&[FIRST]).await?;
@@ -107,7 +107,7 @@ async fn who_joined_the_first_server_goes_on_and_starts_again_without_it() -> an
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn a_new_server_that_nobody_reaches_gets_no_vote() -> anyhow::Result<()> {
+async fn an_unreachable_new_server_gets_no_vote() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(2)?;
     hosts.start_control_plane(&[0]).await?;
     let closed = "type filter hook input priority 0; tcp dport 7443 drop;";
@@ -162,7 +162,7 @@ async fn write_on(client: &Client, what: &str) -> anyhow::Result<usize> {
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn a_follower_that_comes_back_deposes_nobody() -> anyhow::Result<()> {
+async fn a_returning_follower_does_not_depose_the_leader() -> anyhow::Result<()> {
     let (mut hosts, client) = three().await?;
     let leader = hosts.leader().await?;
     let follower = (leader + 1) % 3;
@@ -301,7 +301,7 @@ async fn servers_whose_disks_are_slower_than_a_vote_elect_a_leader() -> anyhow::
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn a_follower_with_a_slow_disk_holds_up_nobody() -> anyhow::Result<()> {
+async fn a_follower_with_a_slow_disk_does_not_delay_writes() -> anyhow::Result<()> {
     let (mut hosts, client) = three().await?;
     let leader = hosts.leader().await?;
     let term = client.term().await?;

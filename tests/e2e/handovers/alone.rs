@@ -69,7 +69,7 @@ impl Alone {
             arrivals,
             release,
         };
-        alone.has_said("listening", listeners).await?;
+        alone.wait_for_log("listening", listeners).await?;
         let url = alone.url.clone();
         eventually(DEADLINE, "an answer", async || {
             Ok(http::get(&url, DEADLINE).await.ok())
@@ -79,7 +79,7 @@ impl Alone {
     }
 
     /// Waits until `text` appears in the log at least `times` times.
-    pub(crate) async fn has_said(&self, text: &str, times: usize) -> anyhow::Result<()> {
+    pub(crate) async fn wait_for_log(&self, text: &str, times: usize) -> anyhow::Result<()> {
         let log = self.balancer.log();
         eventually(DEADLINE, text, async || {
             let said = fs::read_to_string(log)?.matches(text).count();

@@ -20,7 +20,7 @@ const CUT: &str = "closing connections that still have requests in flight";
 const STOPPED: Duration = Duration::from_secs(11);
 
 /// Sends one request and returns the open connection.
-async fn asked_once(alone: &Alone) -> anyhow::Result<TcpStream> {
+async fn connect_and_send_one_request(alone: &Alone) -> anyhow::Result<TcpStream> {
     let mut stream = TcpStream::connect(alone.url.authority()).await?;
     stream
         .write_all(b"GET / HTTP/1.1\r\nHost: lb\r\n\r\n")
@@ -34,13 +34,13 @@ async fn asked_once(alone: &Alone) -> anyhow::Result<TcpStream> {
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn what_lasts_goes_on_after_stop_timeout_and_ends_in_order() -> anyhow::Result<()> {
+async fn long_lived_streams_outlast_stop_timeout_and_close_cleanly() -> anyhow::Result<()> {
     let settings = "stop_timeout = \"1s\"\nhandover_timeout = \"60s\"";
     let (mut alone, mut lasting) = LongLivedStreams::start("rs-handover-lasts", settings).await?;
-    let mut unused = asked_once(&alone).await?;
+    let mut unused = connect_and_send_one_request(&alone).await?;
     let old = alone.balancer.pid()?;
     alone.balancer.begin_handover()?;
-    alone.has_said(TAKEN_OVER, 1).await?;
+    alone.wait_for_log(TAKEN_OVER, 1).await?;
     lasting.go_on().await?;
     assert_eq!(http::get(&alone.url, DEADLINE).await?.text(), "hello");
     // The predecessor closes idle connections after five seconds, which is after `stop_timeout` has elapsed.
@@ -55,13 +55,13 @@ async fn what_lasts_goes_on_after_stop_timeout_and_ends_in_order() -> anyhow::Re
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn what_lasts_longer_than_handover_timeout_is_cut() -> anyhow::Result<()> {
+async fn long_lived_streams_are_closed_at_handover_timeout() -> anyhow::Result<()> {
     let settings = "handover_timeout = \"1s\"";
     let (mut alone, lasting) = LongLivedStreams::start("rs-handover-cut", settings).await?;
     alone.balancer.begin_handover()?;
     lasting.are_cut().await?;
     alone.balancer.end_handover().await?;
-    alone.has_said(CUT, 1).await?;
+    alone.wait_for_log(CUT, 1).await?;
     assert_eq!(http::get(&alone.url, DEADLINE).await?.text(), "hello");
     alone.finish().await
 }
@@ -72,7 +72,7 @@ async fn stops(name: &str, both: bool) -> anyhow::Result<()> {
     let settings = "stop_timeout = \"1s\"\nhandover_timeout = \"60s\"";
     let (mut alone, lasting) = LongLivedStreams::start(name, settings).await?;
     alone.balancer.begin_handover()?;
-    alone.has_said(TAKEN_OVER, 1).await?;
+    alone.wait_for_log(TAKEN_OVER, 1).await?;
     let successor = alone.successor()?;
     kill(successor, Signal::SIGTERM)?;
     if both {
@@ -90,7 +90,7 @@ async fn stops(name: &str, both: bool) -> anyhow::Result<()> {
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn who_stops_both_waits_for_neither_longer_than_stop_timeout() -> anyhow::Result<()> {
+async fn stopping_both_processes_takes_at_most_stop_timeout() -> anyhow::Result<()> {
     stops("rs-handover-both", true).await
 }
 
@@ -112,12 +112,12 @@ async fn a_log_that_is_moved_away_is_opened_anew_by_both() -> anyhow::Result<()>
     let slow = tokio::spawn(async move { http::get(&slow, DEADLINE).await });
     alone.arrivals.wait_for(|arrived| *arrived == 1).await?;
     alone.balancer.begin_handover()?;
-    alone.has_said(TAKEN_OVER, 1).await?;
+    alone.wait_for_log(TAKEN_OVER, 1).await?;
     fs::rename(&log, &away)?;
     // systemd signals all processes in a unit.
     kill(alone.successor()?, Signal::SIGHUP)?;
     alone.balancer.signal(Signal::SIGHUP)?;
-    alone.has_said("the access log is open", 2).await?;
+    alone.wait_for_log("the access log is open", 2).await?;
     alone.release.send_replace(true);
     assert_eq!(slow.await??.text(), "hello");
     alone.balancer.end_handover().await?;

@@ -25,7 +25,7 @@ async fn a_request_that_began_before_is_answered_by_the_old_process() -> anyhow:
     alone.arrivals.wait_for(|arrived| *arrived == 1).await?;
     let old = alone.balancer.pid()?;
     alone.balancer.begin_handover()?;
-    alone.has_said(TAKEN_OVER, 1).await?;
+    alone.wait_for_log(TAKEN_OVER, 1).await?;
     assert_eq!(http::get(&alone.url, DEADLINE).await?.text(), "hello");
     // Stopping the unit during a handover sends SIGTERM to all of its processes.
     alone.balancer.signal(Signal::SIGTERM)?;
@@ -110,7 +110,7 @@ async fn a_successor_that_cannot_start_leaves_the_old_one_serving() -> anyhow::R
     configure(&alone.directory, "workers = \"many\"")?;
     alone.balancer.begin_handover()?;
     alone
-        .has_said("not handed over; continuing to serve", 1)
+        .wait_for_log("not handed over; continuing to serve", 1)
         .await?;
     configure(&alone.directory, "workers = 2")?;
     fs::rename(
@@ -119,7 +119,7 @@ async fn a_successor_that_cannot_start_leaves_the_old_one_serving() -> anyhow::R
     )?;
     alone.balancer.begin_handover()?;
     alone
-        .has_said("not handed over; continuing to serve", 2)
+        .wait_for_log("not handed over; continuing to serve", 2)
         .await?;
     answered(&loads).await?;
     assert_eq!(alone.balancer.pid()?, old);
@@ -152,7 +152,7 @@ async fn the_program_that_is_there_now_is_started_and_given_up_when_it_is_not_re
     ] {
         alone.replace_program(script)?;
         alone.balancer.begin_handover()?;
-        alone.has_said(outcome, 1).await?;
+        alone.wait_for_log(outcome, 1).await?;
     }
     assert_eq!(alone.balancer.pid()?, old);
     let program = alone.directory.join("ctl");
@@ -174,7 +174,7 @@ async fn stopping_in_the_middle_of_a_handover_stops_both() -> anyhow::Result<()>
         Ok((processes(&line)?.len() == 2).then_some(()))
     })
     .await?;
-    alone.has_said("listening", 2).await?;
+    alone.wait_for_log("listening", 2).await?;
     assert_eq!(http::get(&alone.url, DEADLINE).await?.text(), "hello");
     assert!(alone.balancer.terminate().await?.success());
     assert_eq!(processes(&line)?.len(), 0);
@@ -188,12 +188,12 @@ async fn stopping_in_the_middle_of_a_handover_stops_both() -> anyhow::Result<()>
 async fn an_order_that_comes_during_a_handover_is_for_the_successor() -> anyhow::Result<()> {
     let mut alone = Alone::start_with("rs-handover-twice", "", UNANSWERED).await?;
     alone.balancer.begin_handover()?;
-    alone.has_said("handing over to a successor", 1).await?;
+    alone.wait_for_log("handing over to a successor", 1).await?;
     alone.balancer.begin_handover()?;
     alone.release.send_replace(true);
-    alone.has_said("passed on to the successor", 1).await?;
-    alone.has_said(TAKEN_OVER, 2).await?;
-    alone.has_said("the predecessor has ended", 2).await?;
+    alone.wait_for_log("passed on to the successor", 1).await?;
+    alone.wait_for_log(TAKEN_OVER, 2).await?;
+    alone.wait_for_log("the predecessor has ended", 2).await?;
     alone.balancer.end_handover().await?;
     assert_eq!(http::get(&alone.url, DEADLINE).await?.text(), "hello");
     alone.finish().await
@@ -201,13 +201,13 @@ async fn an_order_that_comes_during_a_handover_is_for_the_successor() -> anyhow:
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn a_successor_that_dies_leaves_nobody_who_seems_to_serve() -> anyhow::Result<()> {
+async fn a_dead_successor_leaves_no_process_that_appears_to_serve() -> anyhow::Result<()> {
     let mut alone = Alone::start("rs-handover-died").await?;
     let slow = alone.url.path("/slow");
     let slow = tokio::spawn(async move { http::get(&slow, DEADLINE).await });
     alone.arrivals.wait_for(|arrived| *arrived == 1).await?;
     alone.balancer.begin_handover()?;
-    alone.has_said(TAKEN_OVER, 1).await?;
+    alone.wait_for_log(TAKEN_OVER, 1).await?;
     let successor = alone.successor()?;
     kill(successor, Signal::SIGKILL)?;
     // The predecessor exits despite its in-flight request, because a supervisor waits for that exit before restarting
@@ -216,7 +216,7 @@ async fn a_successor_that_dies_leaves_nobody_who_seems_to_serve() -> anyhow::Res
     assert_eq!(status.code(), Some(1));
     assert!(slow.await?.is_err());
     alone
-        .has_said("the successor has ended with signal: 9", 1)
+        .wait_for_log("the successor has ended with signal: 9", 1)
         .await?;
     Ok(fs::remove_dir_all(&alone.directory)?)
 }

@@ -164,7 +164,7 @@ async fn rotate_the_sealing_key_without(hosts: &mut Hosts, down: usize) -> anyho
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn a_survivor_says_what_may_be_lost_and_goes_on_alone() -> anyhow::Result<()> {
+async fn a_survivor_warns_of_possible_data_loss_and_recovers_alone() -> anyhow::Result<()> {
     let mut hosts = Hosts::five().await?;
     let load = under_load(&hosts).await?;
     let (before, survivor) = (tasks(&hosts[0])?, (hosts.leader().await? + 1) % 3);

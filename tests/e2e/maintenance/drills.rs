@@ -7,8 +7,8 @@ use super::story::{AGENTS, ctl, json, refused, tasks, under_load, until_healthy}
 
 #[tokio::test]
 #[ignore = "takes a minute: `make test-long`"]
-async fn a_drill_proves_that_the_cluster_survives_and_the_doctor_says_what_to_do()
--> anyhow::Result<()> {
+async fn a_drill_proves_that_the_cluster_survives_and_doctor_gives_next_steps() -> anyhow::Result<()>
+{
     let hosts = Hosts::five().await?;
     let load = under_load(&hosts).await?;
     let started = async || {

@@ -234,7 +234,7 @@ async fn the_last_release_upgrades_to_this_version_and_not_back() -> anyhow::Res
 
 #[tokio::test]
 #[ignore = "needs the last release: `make test-long`"]
-async fn servers_of_the_last_release_read_what_this_version_writes() -> anyhow::Result<()> {
+async fn servers_of_the_last_release_read_the_data_of_this_version() -> anyhow::Result<()> {
     let released = released_binary(LAST_RELEASE)?;
     let mut hosts = start_roles(&released).await?;
     let load = under_load(&hosts).await?;

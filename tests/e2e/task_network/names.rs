@@ -18,8 +18,7 @@ const VIA_ALIAS_ADDRESS: &str = "/via/245.74.21.155:5432/";
 
 #[tokio::test]
 #[ignore = "needs root: `make test-extended`"]
-async fn a_web_application_reaches_its_database_by_name_and_nobody_else_does() -> anyhow::Result<()>
-{
+async fn only_the_web_application_reaches_its_database_by_name() -> anyhow::Result<()> {
     let mut shop = Shop::new(&[0, 1, 2], &[WEB, DB]).await?;
     for host in [FRONT, DB] {
         shop.hosts.start_load_balancer(host).await?;

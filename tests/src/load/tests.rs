@@ -79,7 +79,7 @@ async fn a_closed_idle_connection_is_never_hidden_by_a_second_attempt() {
 }
 
 #[tokio::test]
-async fn nobody_listening_and_nobody_answering_are_failures() {
+async fn connection_errors_and_timeouts_count_as_failures() {
     // A socket that does not listen keeps other tests from taking the port.
     let closed = tokio::net::TcpSocket::new_v4().unwrap();
     closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();

@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn it_waits_again_and_again_and_never_for_what_has_passed() {
+    async fn the_timer_is_reusable_and_returns_at_once_for_past_instants() {
         let timer = Timer::new().unwrap();
         timer.until(Instant::now()).await.unwrap();
         for micros in [1, 300, 1, 2_000, 50] {
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_moment_that_nobody_waits_for_any_more_does_not_end_the_next_wait() {
+    async fn a_cancelled_wait_does_not_end_the_next_one() {
         let timer = Timer::new().unwrap();
         let soon = Instant::now() + Duration::from_millis(1);
         tokio::select! {

@@ -64,7 +64,7 @@ fn containers_start_in_order_when_every_image_is_here() {
 }
 
 #[test]
-fn a_stop_is_asked_for_and_then_enforced() {
+fn a_stop_signals_the_container_and_then_kills_it() {
     let now = now();
     let mut task = task("a1", &["web"]);
     task.pulled(vec![Ok(image())], now);

@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn a_chain_that_drops_what_is_forwarded_is_closed_until_it_has_our_rule() {
+    fn a_forward_chain_that_drops_packets_is_closed_until_it_has_our_rule() {
         let docker = chain("ip", "filter", "forward", "drop");
         assert_eq!(closed(std::slice::from_ref(&docker)), ["filter"]);
         let ours = rule("filter", "dev-agent", &json!([{"accept": null}]));

@@ -212,7 +212,7 @@ delete chain ip t old
     }
 
     #[test]
-    fn a_change_touches_only_what_differs_and_deletes_a_chain_after_its_last_use() {
+    fn a_change_updates_only_differences_and_deletes_a_chain_after_its_last_use() {
         let table = |chain: &str, members: [u8; 2]| {
             let mut table = Table::default();
             table.chain("same", "", "accept");

@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn the_default_profile_does_not_take_back_what_a_definition_grants() {
+    fn the_default_profile_allows_the_capabilities_of_a_definition() {
         let privileged = ContainerDefinition {
             privileged: Some(true),
             ..ContainerDefinition::default()

@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn the_agent_s_group_goes_with_those_of_tasks_that_nobody_remembers() {
+    fn removing_the_agents_cgroup_also_removes_orphaned_task_cgroups() {
         let root = tempfile::tempdir().unwrap();
         for group in ["memory/rs/a1", "memory/rs/b2", "cpu/rs/a1", "cpu/other/a1"] {
             fs::create_dir_all(root.path().join(group)).unwrap();

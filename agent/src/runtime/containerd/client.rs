@@ -260,7 +260,7 @@ mod tests {
     use tokio::net::UnixListener;
 
     #[tokio::test]
-    async fn a_containerd_that_is_silent_is_told_from_one_that_hangs_up() {
+    async fn a_containerd_timeout_is_distinguished_from_a_closed_connection() {
         let directory = tempfile::tempdir().unwrap();
         let socket = directory.path().join("c.sock");
         let listener = UnixListener::bind(&socket).unwrap();

@@ -35,7 +35,7 @@ fn ids(specifications: &[Specification]) -> Vec<String> {
 }
 
 #[test]
-fn a_gpu_counts_once_whatever_its_names() {
+fn a_gpu_with_several_names_counts_once() {
     assert_eq!(inventory(&[NVIDIA]).ids(), ["GPU-aaaa", "GPU-bbbb"]);
     let nvidia = |devices| specification("nvidia.com/gpu", devices);
     assert_eq!(ids(&[nvidia(&["all n0", "0 n0"])]), ["nvidia.com/gpu=0"]);

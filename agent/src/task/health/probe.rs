@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn ports_are_asked_without_a_program_in_the_image() {
+    fn port_probes_need_no_program_in_the_image() {
         let (port, service) = (8080, String::new());
         for (command, expected) in [
             (

@@ -76,7 +76,7 @@ fn failures_in_the_start_period_do_not_count_until_a_success_ends_it() {
 }
 
 #[test]
-fn the_failure_that_is_told_is_the_first_and_then_the_decisive_one() {
+fn the_reported_failure_is_the_first_and_then_the_decisive_one() {
     let start = Instant::now();
     let mut health = Health::new(start);
     let mut told = Vec::new();

@@ -79,7 +79,7 @@ fn the_end_of_another_container_does_not_until_it_is_the_last() {
 }
 
 #[test]
-fn a_stop_that_was_asked_for_has_no_cause() {
+fn a_requested_stop_has_no_cause() {
     let mut task = running(&["web"]);
     assert!(task.want(DesiredTaskState::Stopped, now()));
     assert!(
@@ -180,7 +180,7 @@ fn an_unknown_network_mode_fails_the_task() {
 }
 
 #[test]
-fn what_the_runtime_has_begun_is_adopted_and_the_rest_begins_again() {
+fn started_containers_are_adopted_and_the_others_are_launched_again() {
     let interrupted = || {
         let mut task = task("a1", &["web"]);
         task.pulled(vec![image()], now());

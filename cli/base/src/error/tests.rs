@@ -17,7 +17,7 @@ fn refusal(exception: &'static str, message: &str) -> Error {
 }
 
 #[test]
-fn a_refusal_names_its_exception_and_what_to_do() {
+fn an_api_error_shows_its_exception_and_a_hint() {
     check(
         &refusal("ClusterNotFoundException", "Cluster not found."),
         1,
@@ -28,7 +28,7 @@ fn a_refusal_names_its_exception_and_what_to_do() {
 }
 
 #[test]
-fn a_refusal_names_what_it_is_about_once() {
+fn an_api_error_names_its_resource_once() {
     let refused = || refusal("ServiceNotFoundException", "Service not found.");
     check(
         &refused().about("web").about("web"),
@@ -40,7 +40,7 @@ fn a_refusal_names_what_it_is_about_once() {
 }
 
 #[test]
-fn a_refusal_without_advice_says_only_what_was_refused() {
+fn an_api_error_without_a_hint_shows_only_its_message() {
     check(
         &refusal(
             "InvalidParameterException",

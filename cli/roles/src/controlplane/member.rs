@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_that_nobody_could_reach_is_refused_as_it_was_written() {
+    fn an_unreachable_address_is_rejected_and_quoted_in_the_error() {
         let folder = tempfile::tempdir().unwrap();
         let error = init(&server(folder.path(), "unix:/x")).unwrap_err();
         assert!(

@@ -72,7 +72,7 @@ pub(super) async fn say(link: &UnixStream, line: &[u8]) -> bool {
 mod tests {
     use super::*;
 
-    async fn heard(said: &[u8]) -> Vec<BusyReport> {
+    async fn read_reports(said: &[u8]) -> Vec<BusyReport> {
         let (sender, mut words) = mpsc::channel(16);
         hear(said, sender).await;
         let mut heard = Vec::new();
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_said_is_heard_until_the_end() {
+    async fn every_report_is_read_until_the_stream_ends() {
         let busy = |ids: &[&str]| BusyReport {
             busy: Some(
                 ids.iter()
@@ -91,15 +91,15 @@ mod tests {
         };
         let words = [BusyReport::default(), busy(&["a", "b"]), busy(&[])];
         let said: Vec<u8> = words.iter().flat_map(|word| word.line().unwrap()).collect();
-        assert_eq!(heard(&said).await, words);
+        assert_eq!(read_reports(&said).await, words);
     }
 
     #[tokio::test]
-    async fn of_what_is_not_understood_nothing_is_known() {
+    async fn unknown_fields_are_ignored_and_an_invalid_report_means_unknown() {
         let said = b"{\"busy\": [], \"weather\": 1}\n{\"busy\": 7}\n";
         let nothing = BusyReport {
             busy: Some(BTreeSet::new()),
         };
-        assert_eq!(heard(said).await, [nothing, BusyReport::default()]);
+        assert_eq!(read_reports(said).await, [nothing, BusyReport::default()]);
     }
 }

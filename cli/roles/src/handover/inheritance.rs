@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_is_named_and_stays_open_over_exec() {
+    fn inherited_descriptors_are_listed_and_stay_open_across_exec() {
         let (link, _other) = UnixStream::pair().unwrap();
         let socket = Arc::new(TcpListener::bind("127.0.0.1:0").unwrap());
         let legacy = InheritableFds::new(&link, None, &[Arc::clone(&socket)]).unwrap();

@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_digest_is_that_of_the_file_in_whatever_order_the_parts_come() {
+    fn the_digest_matches_the_file_after_repeated_or_restarted_parts() {
         let directory = tempfile::tempdir().unwrap();
         let draft = Draft::new(directory.path().join("draft"));
         let in_order: &[(u64, &str)] = &[(0, "ab"), (2, "cd")];

@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn systemd_is_told_what_is_new_and_what_is_gone_and_nothing_twice() {
+    fn each_added_or_removed_socket_is_sent_to_systemd_once() {
         let mut store = Store::default();
         let (one, other) = (listening("127.0.0.1:0"), listening("127.0.0.1:0"));
         let name_of = |socket: &TcpListener| name(socket.local_addr().unwrap());
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_process_before_has_left_and_this_one_does_not_use_is_forgotten() {
+    fn unused_sockets_of_an_earlier_process_are_removed_from_the_store() {
         let left = String::from("listener-0.0.0.0-80");
         let mut store = Store {
             kept: BTreeMap::from([(left, Vec::new())]),
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn a_successor_knows_what_was_kept_of_a_listener_that_it_has_no_more() {
+    fn a_successor_removes_the_stored_sockets_of_a_deleted_listener() {
         let left = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = left.local_addr().unwrap();
         let mut store = Store::after(&[left]);

@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_was_given_is_sent_and_a_word_lifts_a_list() {
+    fn only_given_flags_are_sent_and_any_clears_a_list() {
         assert_eq!(Args::default().attributes(), []);
         let args = Args {
             rate_limit: Some(0),

@@ -49,7 +49,7 @@ mod tests {
     use crate::{Timestamp, action};
 
     #[test]
-    fn a_new_state_of_an_alarm_and_a_failed_run_are_told_once() {
+    fn an_alarm_state_change_and_a_failed_run_are_logged_once() {
         let id = ScheduleId {
             cluster: ClusterName::new("default"),
             name: "nightly".to_owned(),

@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_understood_is_named() {
+    fn invalid_and_unsupported_expressions_are_rejected() {
         assert!(
             values("SEARCH('a')")
                 .unwrap_err()

@@ -115,7 +115,7 @@ mod tests {
     use crate::Command;
 
     #[test]
-    fn a_document_changes_only_from_what_its_writer_has_seen() {
+    fn a_document_changes_only_if_its_previous_value_matches() {
         let mut state = ClusterState::default();
         let id = |name: &str| DocumentId {
             kind: DocumentKind::Repository,

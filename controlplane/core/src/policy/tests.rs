@@ -19,7 +19,7 @@ fn decision(text: &str, action: &str, resource: &str, pairs: &[(&str, &str)]) ->
 }
 
 #[test]
-fn a_denial_wins_and_what_nothing_allows_is_not_allowed() {
+fn an_explicit_deny_wins_and_the_default_is_to_deny() {
     let text = r#"{"Version": "2012-10-17", "Statement": [
         {"Effect": "Allow", "Action": ["ecs:*", "logs:Get*"], "Resource": "*"},
         {"Effect": "Deny", "Action": "ecs:DeleteService", "Resource": "arn:aws:ecs:*:*:service/prod/*"}
@@ -45,7 +45,7 @@ fn a_denial_wins_and_what_nothing_allows_is_not_allowed() {
 }
 
 #[test]
-fn what_is_not_named_is_everything_else() {
+fn not_action_and_not_resource_match_everything_else() {
     let text =
         r#"{"Statement": {"Effect": "Allow", "NotAction": "iam:*", "NotResource": "arn:secret"}}"#;
     assert_eq!(
@@ -137,7 +137,7 @@ fn an_unknown_operator_allows_nothing_and_lifts_no_denial() {
 }
 
 #[test]
-fn a_role_is_taken_only_by_whom_it_trusts() {
+fn only_trusted_principals_can_assume_a_role() {
     let trust = policy(
         r#"{"Statement": [
             {"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": ["arn:aws:iam::1:user/ci"], "Service": "ecs-tasks.amazonaws.com"}},
@@ -194,7 +194,7 @@ fn a_role_is_taken_only_by_whom_it_trusts() {
 }
 
 #[test]
-fn what_is_no_policy_of_its_kind_is_refused_with_a_reason() {
+fn an_invalid_policy_is_rejected_with_a_reason() {
     for (text, is_trust, says) in [
         (
             r#"{"Statement": [{"Effect": "Allow", "Resource": "*"}]}"#,

@@ -319,7 +319,7 @@ fn any_strategy() -> impl proptest::strategy::Strategy<Value = Strategy> {
 
 proptest::proptest! {
     #[test]
-    fn the_heaps_choose_what_looking_at_everything_would_choose(
+    fn the_heaps_choose_the_same_hosts_as_a_full_scan(
         sizes in proptest::collection::vec((0..3_usize, 0..3_usize, 5..40_u32, 5..40_u32), 1..12),
         strategy in proptest::collection::vec(any_strategy(), 0..4),
         needed in (1..6_u32, 1..6_u32),
@@ -397,7 +397,7 @@ fn tasks_with_a_volume_go_where_it_is_or_all_to_where_it_begins() {
 }
 
 #[test]
-fn a_task_whose_new_volume_would_exceed_the_limit_is_told_why() {
+fn a_task_reports_that_its_new_volume_would_exceed_the_limit() {
     let mut state = state(vec![instance("a", "a", 1024, 1024)]);
     let id = |number: usize| VolumeId {
         name: number.to_string(),

@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_there_is_replaced_and_a_key_is_not_shown() {
+    fn only_an_existing_certificate_is_replaced_and_its_key_is_redacted() {
         let mut state = ClusterState {
             sealing_key: Some("one".into()),
             ..ClusterState::default()

@@ -26,7 +26,7 @@ fn history() -> (ClusterState, Vec<Action>) {
 }
 
 #[test]
-fn a_placement_says_what_the_service_lacked_and_which_instance_was_ruled_out() {
+fn a_placement_records_its_reason_and_the_excluded_instances() {
     let (_, actions) = history();
     let placed = actions
         .iter()
@@ -44,7 +44,7 @@ fn a_placement_says_what_the_service_lacked_and_which_instance_was_ruled_out() {
 }
 
 #[test]
-fn every_placement_and_every_service_event_is_told_once_and_in_order() {
+fn every_placement_and_service_event_is_logged_once_and_in_order() {
     let (state, actions) = history();
     let placed = actions
         .iter()
@@ -88,7 +88,7 @@ fn a_service_without_room_names_the_host_and_its_event_keeps_the_words_of_ecs() 
 }
 
 #[test]
-fn a_name_may_be_short_or_say_what_it_is() {
+fn a_name_may_be_short_or_qualified() {
     let (state, _) = history();
     let meant = |typed| Vec::from_iter(Name::new(typed).in_state(&state, &cluster()));
     for typed in [

@@ -23,7 +23,7 @@ fn messages(service: &Service) -> Vec<&str> {
 }
 
 #[test]
-fn a_deployment_whose_tasks_fail_is_given_up_and_says_why() {
+fn a_deployment_with_failing_tasks_fails_with_a_reason() {
     let mut world = world(false);
     world.live_on();
     let web = world.service(0);

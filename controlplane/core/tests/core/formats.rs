@@ -60,14 +60,14 @@ fn eventful() -> World {
     world.take(&Step::Remember);
     world.take(&Step::PolicyScales(7));
     world.keep_a_schedule_and_a_daemon();
-    world.keep_what_terraform_makes();
+    world.add_terraform_resources();
     world.keep_images().expect("no rule refuses them");
     world.keep_a_console_session();
-    world.keep_what_format_12_adds();
+    world.add_format_12_data();
     world.rotate_revoke_and_restore();
     // A restore of the control plane would drop the running jobs.
     world.keep_volume_jobs();
-    world.keep_what_format_13_adds();
+    world.add_format_13_data();
     world.add_format_14_data();
     world.add_format_15_data();
     let minute = std::time::Duration::from_secs(60);

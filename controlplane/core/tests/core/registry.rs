@@ -99,7 +99,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn images_stay_whole_and_used_tags_stay_whatever_is_deleted_and_however_late(
+    fn late_deletions_never_break_an_image_or_remove_a_tag_in_use(
         steps in prop::collection::vec((0..12, 0..3_u8, 0..3_u8, prop::sample::select(&["a", "b", "c"][..])), 0..80),
     ) {
         live_through(steps);

@@ -21,7 +21,7 @@ fn a_service_whose_tasks_fail_waits_longer_each_time() {
 }
 
 #[test]
-fn what_an_old_revision_does_holds_up_no_new_one() {
+fn failures_of_an_old_revision_do_not_delay_a_new_one() {
     let mut world = World::new(100, 200);
     world.take(&Step::Pass);
     world.take(&Step::Update(0));

@@ -130,7 +130,7 @@ fn a_worse_canary_loses_its_requests_at_once_and_the_old_tasks_stay() {
 }
 
 #[test]
-fn a_worse_revision_is_reported_once_where_nobody_asks_for_a_rollback() {
+fn a_worse_revision_is_reported_once_if_rollback_is_off() {
     let mut world = begun(by(DeploymentStrategy::BlueGreen));
     world.monitor(Verdict::MoreErrors);
     world.monitor(Verdict::MoreErrors);
@@ -179,7 +179,7 @@ fn a_hook_before_the_scale_up_holds_every_strategy() {
 }
 
 #[test]
-fn a_hook_that_nobody_answers_takes_its_timeout_action() {
+fn an_unanswered_hook_takes_its_timeout_action() {
     for (continues, revision) in [(false, 1), (true, 2)] {
         let mut world = hooked(DeploymentStrategy::BlueGreen, Stage::PostScaleUp, continues);
         assert_eq!(world.weights(), [100, 0]);

@@ -28,7 +28,7 @@ fn old_tasks_that_die_are_replaced_by_their_own_revision() {
 }
 
 #[test]
-fn old_tasks_are_replaced_also_when_another_update_comes_before_anybody_has_looked() {
+fn old_tasks_are_replaced_even_if_another_update_precedes_the_next_pass() {
     let mut world = world();
     world.lose_tasks(0);
     world.force_new_deployment(0);
@@ -37,7 +37,7 @@ fn old_tasks_are_replaced_also_when_another_update_comes_before_anybody_has_look
 }
 
 #[test]
-fn what_completed_replaces_old_tasks_and_not_a_later_rollout_of_the_same_revision() {
+fn the_completed_deployment_replaces_old_tasks_and_not_a_later_one_of_its_revision() {
     let mut world = World::new(100, 200);
     world.settle();
     let completed = world.service(0).primary().id;

@@ -5,7 +5,7 @@ use roadstead_core::{Command, Exception};
 use crate::world::World;
 
 #[test]
-fn the_only_listener_of_a_service_stays_and_its_refusal_says_what_to_do() {
+fn deleting_the_only_listener_of_a_service_is_rejected_with_a_hint() {
     let (mut state, _log) = World::new(100, 200).into_parts();
     let (id, _) = state.listeners.iter().next().unwrap();
     let id = id.clone();

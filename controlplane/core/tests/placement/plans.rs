@@ -24,7 +24,7 @@ fn the_clock_jumps_also_while_a_service_waits_for_room() {
 }
 
 #[test]
-fn a_loss_and_a_drain_without_room_say_what_is_left_undone() {
+fn plans_for_a_loss_or_drain_without_room_report_the_unplaced_tasks() {
     let crowded = || {
         let mut fleet = Fleet::new(&["a1", "a2"]);
         fleet.create("web", 120, |_| {});

@@ -13,7 +13,7 @@ use crate::full_fleet::stop_first;
 use crate::volume_fleet::{assert_rejected, data};
 
 #[test]
-fn slowly_freed_room_goes_to_the_task_that_asked_and_then_back() {
+fn slowly_freed_room_goes_to_the_displacing_task_and_then_back() {
     let mut fleet = Fleet::of_peers(&["a"]);
     fleet.fill("low", 5, 200, |_| {});
 
@@ -106,7 +106,7 @@ fn protected_tasks_writers_daemons_and_normal_jobs_stay() {
 }
 
 #[test]
-fn the_database_of_a_preview_yields_whatever_its_label_says() {
+fn the_database_of_a_preview_is_displaced_regardless_of_its_label() {
     let mut fleet = Fleet::of_peers(&["a"]);
     fleet.fill("critical-db", 1, 600, |spec| {
         stop_first(spec);

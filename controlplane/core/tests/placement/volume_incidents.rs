@@ -34,7 +34,7 @@ fn run_jobs(fleet: &mut Fleet) {
 }
 
 #[test]
-fn a_lost_host_is_one_incident_that_names_only_what_it_ran() {
+fn a_lost_host_is_one_incident_that_names_only_its_own_services() {
     let mut fleet = Fleet::with_database(&[]);
     fleet.create_writer("moved", &["other"], &[], |_| {});
     let other = crate::volume_fleet::volume("other");

@@ -37,7 +37,12 @@ struct Report {
 }
 
 impl Hosts {
-    pub(super) fn heard(&self, instance: String, flushed: u64, problems: BTreeMap<String, String>) {
+    pub(super) fn record_report(
+        &self,
+        instance: String,
+        flushed: u64,
+        problems: BTreeMap<String, String>,
+    ) {
         let problems = problems
             .into_iter()
             .take(MAX_PROBLEMS)

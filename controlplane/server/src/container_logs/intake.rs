@@ -74,7 +74,7 @@ impl ContainerLogs {
             self.keep_twice(copies, &instance).await?;
         }
         self.hosts
-            .heard(instance, request.flushed, request.forwarding_problems);
+            .record_report(instance, request.flushed, request.forwarding_problems);
         Ok(KeepLogsResponse {
             forwarding: self.forwarding_targets(&state).await,
         })

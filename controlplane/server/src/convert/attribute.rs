@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_described_can_be_given_again() {
+    fn described_attributes_round_trip() {
         let spec = changed(&[
             (DELAY, "5"),
             (ALGORITHM, "weighted_random"),

@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_described_can_be_given_again() {
+    fn described_attributes_round_trip() {
         let attributes = ListenerAttributes {
             requests_per_second: 5,
             burst: 10,

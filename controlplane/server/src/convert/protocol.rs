@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn a_listener_speaks_http_unless_it_is_told_otherwise() {
+    fn a_listener_defaults_to_http() {
         assert_eq!(wanted(None, &[]).create().unwrap(), ListenerProtocol::Http);
         let certificates = [arn("a")];
         assert_eq!(

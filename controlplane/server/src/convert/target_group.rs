@@ -319,7 +319,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_group_has_the_defaults_of_what_its_targets_speak() {
+    fn a_groups_defaults_depend_on_its_protocol() {
         let of = |protocol, version| {
             let spec = spec_for(Some(protocol), version).unwrap();
             spec.check().unwrap();
@@ -365,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn a_target_stands_as_its_load_balancers_say_while_it_is_asked() {
+    fn a_checked_target_has_the_health_that_its_load_balancers_report() {
         let serving = Target {
             check: None,
             udp_port: None,

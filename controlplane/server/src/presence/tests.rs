@@ -30,7 +30,7 @@ fn counts_outlive_the_restart_of_a_load_balancer() {
 }
 
 #[test]
-fn what_a_load_balancer_has_let_go_of_holds_for_as_long_as_its_session() {
+fn a_drained_report_lasts_as_long_as_the_load_balancers_session() {
     let presence = Presence::new();
     let id = NodeId::new("lb");
     let task = |name: &str| (TargetGroupName::new("web"), TaskId::new(name));

@@ -123,7 +123,7 @@ impl Elections {
         self.voting.try_write().is_err()
     }
 
-    fn heard(&self) -> Instant {
+    fn last_contact(&self) -> Instant {
         *self.heard.lock()
     }
 
@@ -143,7 +143,7 @@ impl Elections {
         };
         let granted = !leads
             && !self.is_voting()
-            && self.heard().elapsed() >= self.max_wait
+            && self.last_contact().elapsed() >= self.max_wait
             && question.last_log_id >= last
             && self.startup.allows_candidate(question.last_log_id);
         debug!(candidate = question.candidate, granted, "asked for a vote");
@@ -175,7 +175,7 @@ impl Elections {
             } else {
                 drawn
             };
-            let due = self.heard().max(tried) + max_wait;
+            let due = self.last_contact().max(tried) + max_wait;
             if due > Instant::now() {
                 // Check again after sleeping: a leader may have made contact, or the membership may have changed.
                 let wake = due.min(Instant::now() + max_wait);
@@ -219,7 +219,7 @@ impl Elections {
 
     /// Returns whether to give a silent leader more time. One that only lacks CPU is not worth an election, which would add to the load.
     async fn leader_may_return(&self, metrics: &Metrics) -> bool {
-        let heard = self.heard();
+        let heard = self.last_contact();
         let Some(leader) = metrics.current_leader.filter(|id| *id != self.id) else {
             return false;
         };
@@ -228,7 +228,7 @@ impl Elections {
             return false;
         };
         heard.elapsed() < self.max_wait * STALLED_LEADER_TIMEOUTS
-            && (self.is_stalled(leader, &endpoint).await || self.heard() > heard)
+            && (self.is_stalled(leader, &endpoint).await || self.last_contact() > heard)
     }
 
     /// The kernel accepts connections for a process that is not running. It refuses them for a dead one, and a lost host is silent.

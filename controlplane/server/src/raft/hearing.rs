@@ -40,7 +40,7 @@ impl PeerReachability {
     }
 
     /// Records a response.
-    pub(super) fn heard(&mut self, now: Instant) {
+    pub(super) fn record_response(&mut self, now: Instant) {
         self.open = false;
         let since = self.silent_since.take();
         if let (Some(since), true) = (since, std::mem::take(&mut self.told)) {
@@ -81,7 +81,7 @@ mod tests {
         });
         assert_eq!(told.count(), 1);
         let back = begin + Duration::from_secs(5);
-        hearing.heard(back);
+        hearing.record_response(back);
         assert!(
             !hearing.missed("refused", back),
             "away again, for how long is open"
@@ -95,7 +95,7 @@ mod tests {
         hearing.asks(now);
         hearing.asks(now);
         assert!(hearing.silent_since.is_some());
-        hearing.heard(now);
+        hearing.record_response(now);
         hearing.asks(now);
         assert!(hearing.silent_since.is_none());
     }

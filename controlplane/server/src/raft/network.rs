@@ -304,7 +304,7 @@ impl Peer {
         answered: Result<Result<T, E>, PeerError>,
     ) -> RpcResult<T, E> {
         match &answered {
-            Ok(_) => self.hearing.heard(Instant::now()),
+            Ok(_) => self.hearing.record_response(Instant::now()),
             Err(error) => drop(self.hearing.missed(&error.to_string(), Instant::now())),
         }
         match answered {

@@ -142,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_large_goes_in_several_entries_in_order() {
+    fn a_large_batch_is_split_into_ordered_entries() {
         let sizes = [1, MAX_ENTRY_BYTES - 1, 1, 2 * MAX_ENTRY_BYTES, 5, 5];
         let parted = entries(sizes.to_vec(), |size| *size);
         let expected = [

@@ -55,7 +55,7 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, TempDir> for OnDisk {
 }
 
 #[test]
-fn the_stores_keep_what_openraft_asks_of_them() {
+fn the_stores_pass_openrafts_test_suite() {
     Suite::test_all(OnDisk).unwrap();
 }
 

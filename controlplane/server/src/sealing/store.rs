@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_fingerprint_is_no_path_and_keys_are_bounded() {
+    fn invalid_fingerprints_are_not_used_as_paths_and_keys_are_bounded() {
         let folder = tempfile::tempdir().unwrap();
         let store = Store::new(folder.path());
         for fingerprint in ["../../etc/passwd", "", "ABCDEF0123456789ABCDEF0123456789"] {

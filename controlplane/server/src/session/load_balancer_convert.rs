@@ -383,7 +383,7 @@ mod tests {
     use crate::convert::target_group::spec_for;
 
     #[test]
-    fn load_balancers_are_told_how_targets_are_spoken_to_and_asked() {
+    fn load_balancers_receive_the_protocols_of_targets_and_health_checks() {
         let told = |protocol, version| {
             let group = TargetGroup {
                 name: TargetGroupName::new("web"),

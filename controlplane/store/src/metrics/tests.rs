@@ -146,7 +146,7 @@ fn a_large_window_is_copied_in_pages() {
 }
 
 #[test]
-fn added_samples_count_once_in_whatever_order_their_copies_come() {
+fn added_samples_count_once_regardless_of_replication_order() {
     let directories = [(); 2].map(|()| tempdir().unwrap());
     let [one, other] = directories.each_ref().map(open);
     let first = one

@@ -37,7 +37,7 @@ fn a_value_takes_the_type_that_is_wanted() {
 }
 
 #[test]
-fn what_says_nothing_is_dropped_at_every_level() {
+fn empty_values_are_dropped_at_every_level() {
     let read = container(
         r#""name": "web", "memoryReservation": "", "healthCheck": null, "ulimits": [], "links": [""],
            "linuxParameters": {"capabilities": {"add": []}, "initProcessEnabled": false}, "privileged": false,
@@ -144,7 +144,7 @@ fn read_service(text: &str) -> Result<CreateServiceRequest, Vec<Problem>> {
 }
 
 #[test]
-fn a_bare_list_of_containers_is_told_what_is_missing_around_it() {
+fn a_bare_list_of_containers_is_rejected_with_the_expected_shape() {
     let problems = problems(r#"[{"name": "web", "image": "nginx"}]"#);
     assert!(
         problems[0].contains("{\"family\": \"NAME\""),

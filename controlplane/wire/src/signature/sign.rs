@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_signed_here_is_right_for_its_own_secret_and_body() {
+    fn a_signature_verifies_only_with_its_own_secret_and_body() {
         let request = Request::post("/").header("host", "localhost:7480");
         let request = request.header("x-amz-target", "AmazonSSM.GetParameter");
         let (mut request, ()) = request.body(()).unwrap().into_parts();

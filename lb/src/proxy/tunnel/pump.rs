@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_was_taken_before_goes_first_and_the_end_is_passed_on() {
+    async fn buffered_bytes_are_sent_first_and_eof_is_forwarded() {
         let (mut client, mut source) = duplex(16);
         // Smaller than the payload, to create backpressure.
         let (mut sink, mut target) = duplex(16);

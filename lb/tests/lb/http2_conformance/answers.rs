@@ -193,7 +193,7 @@ async fn an_answer_to_head_ends_with_its_head() {
 
 /// Invalid responses that h2 accepts are forwarded without their invalid parts.
 #[tokio::test]
-async fn what_is_let_through_comes_without_what_is_wrong_with_it() {
+async fn tolerated_responses_are_forwarded_without_their_invalid_parts() {
     let (lb, _backend, script) = scripted().await;
     let mut failures = Vec::new();
     let mended = mended().into_iter();

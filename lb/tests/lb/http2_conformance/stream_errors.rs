@@ -64,7 +64,7 @@ fn stream_errors() -> Vec<(&'static str, Vec<Frame>, u32)> {
 }
 
 #[tokio::test]
-async fn what_breaks_a_stream_ends_it_or_its_connection_with_its_code() {
+async fn a_stream_error_closes_the_stream_or_the_connection_with_its_code() {
     // The target never responds, and accepts only as much of a body as fits in its window.
     let (lb, _backend, _script) = scripted().await;
     let mut failures = Vec::new();

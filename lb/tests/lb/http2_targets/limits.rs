@@ -55,7 +55,7 @@ async fn a_call_that_is_refused_goes_to_another_target_unless_its_body_is_too_lo
 }
 
 #[tokio::test]
-async fn answers_that_nobody_takes_hold_up_no_others() {
+async fn unread_responses_do_not_block_others() {
     const LAGGING: usize = 8;
     let backend = Backend::http2(usize::MAX, |request: Request<Incoming>| async move {
         match request.uri().path() {

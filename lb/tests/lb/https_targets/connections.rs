@@ -172,7 +172,7 @@ async fn a_handshake_that_fails_is_made_with_another_target_and_one_that_stalls_
 }
 
 #[tokio::test]
-async fn nobody_reads_what_certificate_a_target_has() {
+async fn the_certificate_of_a_target_is_not_parsed() {
     let made = rcgen::generate_simple_self_signed(["target.example".to_owned()]).unwrap();
     let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).unwrap();
     let key = rustls::crypto::ring::sign::any_supported_type(&key).unwrap();

@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_say_what_to_do() {
+    fn paths_select_the_action() {
         assert_eq!(action("/", ""), Action::Greet);
         assert_eq!(action("/headers", ""), Action::Headers);
         assert_eq!(action("/login", ""), Action::LogIn);

@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_command_is_as_the_container_but_for_what_was_asked() {
+    fn a_command_inherits_the_containers_process_settings_unless_overridden() {
         let spec = json!({"process": {
             "args": ["web"], "cwd": "/srv", "env": ["PATH=/bin", "MODE=web"], "terminal": false,
             "user": {"uid": 33, "gid": 33},

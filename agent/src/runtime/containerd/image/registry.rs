@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_loopback_and_what_is_named_may_do_without_tls() {
+    fn only_loopback_and_listed_registries_may_use_plain_http() {
         let registries = Registries {
             credentials: None,
             ecr: roadstead_aws::ecr::Logins::default(),

@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_steer_a_terminal_does_not_get_through() {
+    fn terminal_control_characters_are_replaced() {
         assert_eq!(text(b"\x1b[31mred\x07\r\n"), "\u{fffd}[31mred\u{fffd}");
         assert_eq!(text(b" 10%\r 20%\r"), "10%\n 20%");
         assert_eq!(text(&"ü!".as_bytes()[1..]), "!");

@@ -195,7 +195,7 @@ fn everything_is_made_where_nothing_is() {
 }
 
 #[test]
-fn a_change_tells_its_fields_and_pruning_takes_what_is_the_projects_own() {
+fn a_change_lists_its_fields_and_pruning_deletes_only_the_projects_resources() {
     expect![[r#"
         register   task definition web
                      containerDefinitions.web.image: web:1 → web:2
@@ -337,7 +337,7 @@ fn a_port_of_a_compose_file_opens_when_it_is_no_longer_for_its_host_alone() {
 }
 
 #[test]
-fn what_cannot_be_changed_says_what_to_do_instead() {
+fn an_immutable_setting_has_a_hint() {
     let other_port = SHOP.replace("containerPort: 80}]\ntarget", "containerPort: 81}]\ntarget");
     let plan = plan(&project(&other_port), &found(), false);
     let error = plan::problems(&Spec::default(), &plan).concat();

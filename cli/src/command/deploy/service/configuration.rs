@@ -311,7 +311,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_circuit_breaker_is_asked_for_in_one_word() {
+    fn one_flag_value_configures_the_circuit_breaker() {
         let sent = |breaker| {
             let rollout = Rollout {
                 circuit_breaker: Some(breaker),

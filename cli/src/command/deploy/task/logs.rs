@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_server_that_goes_away_in_mid_log_is_told_with_what_to_do() {
+    async fn losing_the_server_during_a_log_is_an_error_with_a_hint() {
         let (_folder, server, connection) = server(vec![Ok(LogChunk::default())]);
         let mut stream = open(&connection).await;
         stream.message().await.unwrap();
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_the_agent_says_is_the_reason() {
+    async fn a_stream_error_is_shown_as_the_reason() {
         let moved = Status::unavailable("this server no longer leads");
         let (_folder, _server, connection) = server(vec![Err(moved)]);
         let printed = print(open(&connection).await, "0af1".into(), Format::Json).await;

@@ -320,7 +320,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn flags_override_the_file_and_what_they_do_not_know_stays() {
+    fn flags_override_the_file_and_keep_its_other_fields() {
         let file = RunTaskRequest {
             task_definition: Some("old".into()),
             count: Some(2),

@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn followers_go_first_and_agents_last_and_nobody_while_one_is_unwell() {
+    fn followers_upgrade_first_and_agents_last_and_an_unhealthy_role_blocks_all() {
         let all = [
             ("agent", "a", "old"),
             ("server", "1", "old"),

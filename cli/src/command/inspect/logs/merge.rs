@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_waits_for_every_log_that_was_asked() {
+    fn a_line_waits_for_every_requested_log() {
         let mut merge = Merge::new(false);
         let now = Instant::now();
         merge.ask(1, now);
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_is_followed_waits_for_a_silent_log_only_a_moment_after_it_was_asked() {
+    fn a_followed_line_waits_only_briefly_for_a_silent_log() {
         let mut merge = Merge::new(true);
         let now = Instant::now();
         merge.ask(1, now);

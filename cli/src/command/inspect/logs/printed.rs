@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_out_comes_once_though_the_log_is_read_again() {
+    fn reopening_a_log_prints_no_line_twice() {
         let mut printed = Printed::default();
         assert!(printed.is_empty());
         let mut read = |times: &[i64]| {

@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn what_all_load_balancers_did_is_added_up() {
+    fn rates_are_summed_across_load_balancers() {
         let rates = between(
             vec![
                 node("a", "1", 10, &[10, 0, 0]),

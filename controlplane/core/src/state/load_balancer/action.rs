@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_break_out_of_the_header_is_refused() {
+    fn header_injection_in_a_redirect_is_rejected() {
         for change in [
             |one: &mut Redirect| one.host = "a b".into(),
             |redirect: &mut Redirect| redirect.host = "evil.example/".into(),

@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_change_leaves_what_it_does_not_name() {
+    fn a_change_keeps_the_other_attributes() {
         let first = ListenerAttributes::default()
             .changed(vec![RequestsPerSecond(5), Burst(10)])
             .unwrap();
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_listener_may_have_is_named() {
+    fn invalid_listener_attributes_are_named_in_the_error() {
         let many = vec!["10.0.0.0/8".to_owned(); MAX_RANGES + 1];
         for (change, names) in [
             (RequestsPerSecond(1_000_001), "1000001"),

@@ -314,14 +314,14 @@ mod tests {
     }
 
     #[test]
-    fn only_headers_and_queries_may_be_asked_for_more_than_once() {
+    fn only_header_and_query_conditions_may_repeat() {
         assert!(check(&[header("a", &["1"]), header("b", &["1"])]).is_ok());
         let path = || Condition::PathPattern(texts(&["/a"]));
         assert!(refused(&[path(), path()]).contains("path-pattern"));
     }
 
     #[test]
-    fn each_kind_names_what_is_wrong_with_its_values() {
+    fn each_condition_type_explains_its_invalid_values() {
         for (condition, names) in [
             (header("", &["x"]), "header name"),
             (header("x y", &["x"]), "x y"),

@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rule_keeps_what_is_not_modified() {
+    fn a_rule_keeps_its_unmodified_fields() {
         let mut state = state();
         let id = RuleId::new("r1");
         let hosts = vec![Condition::HostHeader(vec!["a.example".into()])];

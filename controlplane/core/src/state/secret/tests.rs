@@ -70,7 +70,7 @@ fn stages(state: &ClusterState) -> String {
 }
 
 #[test]
-fn what_was_current_is_the_previous_version() {
+fn the_current_version_becomes_the_previous_one() {
     let mut state = state();
     assert_eq!(stages(&state), "AWSCURRENT=v2 AWSPREVIOUS=v1");
     put(&mut state, "v3", &["AWSPENDING"]).unwrap();
@@ -125,7 +125,7 @@ fn a_value_that_is_too_large_is_refused_with_the_limit() {
 }
 
 #[test]
-fn definitions_from_aws_find_what_has_the_same_name_here() {
+fn arns_from_aws_resolve_to_local_values_of_the_same_name() {
     let state = state();
     let found = |value_from: &str| match state.value_source(value_from) {
         Ok(Source::Secret {
@@ -185,7 +185,7 @@ fn definitions_from_aws_find_what_has_the_same_name_here() {
 }
 
 #[test]
-fn nothing_shows_what_is_sealed() {
+fn debug_output_hides_sealed_values() {
     let shown = format!("{:?}", state());
     assert!(!shown.contains("7, 7"), "{shown}");
 }

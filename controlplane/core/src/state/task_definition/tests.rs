@@ -130,7 +130,7 @@ fn fargate_takes_the_pairs_of_cpu_and_memory_that_ecs_has() {
 }
 
 #[test]
-fn a_refusal_of_fargate_lists_what_is_valid() {
+fn an_invalid_fargate_size_lists_the_valid_values() {
     assert_eq!(
         refusal(|definition| definition.memory_mib = Some(4096)),
         "No Fargate configuration exists for given values: 256 CPU, 4096 memory. \
@@ -178,7 +178,7 @@ fn tags_and_log_options_that_ecs_does_not_have_are_refused_by_name() {
 }
 
 #[test]
-fn a_definition_requires_what_an_older_agent_would_drop() {
+fn a_definition_requires_the_features_that_an_older_agent_would_ignore() {
     let mut definition = shop();
     definition.containers.push(container("log", 81));
     for (container, driver) in definition
@@ -393,7 +393,7 @@ fn depends_on(container: &str, condition: ContainerCondition) -> Vec<ContainerDe
 }
 
 #[test]
-fn what_points_nowhere_is_refused_by_its_name() {
+fn dangling_references_are_rejected_by_name() {
     let says = |expected: &str, change: fn(&mut NewTaskDefinition)| {
         let message = refused(change);
         assert!(message.contains(expected), "{message}");
@@ -445,7 +445,7 @@ fn what_points_nowhere_is_refused_by_its_name() {
 }
 
 #[test]
-fn two_tasks_do_not_write_to_one_volume_unless_somebody_says_so() {
+fn the_default_deployment_limits_prevent_two_writers_on_a_volume() {
     let percents = |change: fn(&mut NewTaskDefinition)| {
         let mut definition = shop();
         definition.volumes = vec![volume("data", true), volume("cache", false)];

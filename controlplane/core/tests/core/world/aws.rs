@@ -14,7 +14,7 @@ use super::{World, cluster};
 
 impl World {
     /// Adds the resources that Terraform creates besides services.
-    pub(crate) fn keep_what_terraform_makes(&mut self) {
+    pub(crate) fn add_terraform_resources(&mut self) {
         let (at, tags) = (self.now, vec![("team".to_owned(), "a".to_owned())]);
         self.must(&Command::UpdateCluster {
             cluster: cluster(),

@@ -11,7 +11,7 @@ use roadstead_core::state::task::{NewTask, TaskSettings};
 use super::World;
 
 impl World {
-    pub(crate) fn keep_what_format_12_adds(&mut self) {
+    pub(crate) fn add_format_12_data(&mut self) {
         let mut update = ServiceUpdate::default();
         update.rollout.min_ready_seconds = Some(10);
         update.settings.placement_constraints = Some(vec![Constraint::SameInstance]);

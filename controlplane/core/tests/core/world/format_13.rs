@@ -19,7 +19,7 @@ use roadstead_core::state::volume::VolumeChange;
 use super::{World, cluster};
 
 impl World {
-    pub(crate) fn keep_what_format_13_adds(&mut self) {
+    pub(crate) fn add_format_13_data(&mut self) {
         let at = self.now;
         self.must(&Command::ChangeSetting(SettingChange::StrictPermissions(
             true,

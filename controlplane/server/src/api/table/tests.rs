@@ -51,7 +51,7 @@ fn check(service: Service, operation: &str, input: &str) -> Result<(), Fault> {
 }
 
 #[test]
-fn a_user_may_do_what_its_policies_say_however_it_is_written() {
+fn policies_apply_to_every_spelling_of_a_request() {
     for (service, operation, input, allowed) in [
         (
             Service::Ecs,

@@ -101,7 +101,7 @@ async fn an_event_lists_its_changes_and_is_found_by_them() {
 }
 
 #[tokio::test]
-async fn volume_jobs_are_told_apart() {
+async fn volume_jobs_are_audited_by_kind() {
     let server = Server::start().await;
     for kind in ["snapshot", "restore", "move", "failover"] {
         server

@@ -11,7 +11,7 @@ async fn assert_kind(server: &Server, action: &str, input: Value, kind: ErrorKin
 }
 
 #[tokio::test]
-async fn deleting_a_missing_resource_is_not_found_whatever_the_code() {
+async fn deleting_a_missing_resource_is_not_found_regardless_of_the_error_code() {
     let server = Server::start().await;
     let requests = r#"autoscaling:DeleteAutoScalingGroup {"AutoScalingGroupName":"a"}
 autoscaling:DeleteLaunchConfiguration {"LaunchConfigurationName":"a"}

@@ -137,7 +137,7 @@ async fn a_login_needs_https_and_keeps_its_secret() {
 }
 
 #[tokio::test]
-async fn a_web_acl_names_what_it_cannot_enforce() {
+async fn a_web_acl_names_the_rules_that_it_cannot_enforce() {
     let server = Server::start().await;
     let rate = json!({"RateBasedStatement": {"Limit": 100, "AggregateKeyType": "IP"}});
     for (statement, action, expected) in [

@@ -306,7 +306,7 @@ async fn deleting_a_project_stops_its_release() {
 }
 
 #[tokio::test]
-async fn the_history_is_bounded_but_keeps_what_a_rollback_needs() {
+async fn the_history_is_bounded_but_keeps_the_rollback_target() {
     let fixture = Fixture::with(File::new("web=app:1")).await;
     for number in 0..22 {
         let services = format!("web=app{number}:slow");

@@ -44,7 +44,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_amount_is_refused_as_it_was_written() {
+    fn an_invalid_amount_is_rejected_and_quoted_in_the_error() {
         for text in [
             "much",
             "0,5 GB",

@@ -240,7 +240,7 @@ To update it, run `UPDATE=1 cargo nextest run -p roadstead-server compatibility`
 }
 
 #[test]
-fn the_page_says_what_is_served() {
+fn the_compatibility_page_is_up_to_date() {
     let path =
         Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/aws-compatibility.md");
     let page = page();

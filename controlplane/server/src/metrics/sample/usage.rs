@@ -312,7 +312,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_task_uses_what_its_containers_do_also_across_a_restart() {
+    fn task_usage_is_the_sum_of_its_containers_even_across_a_restart() {
         let report = |containers: &[(&str, &str, i64)]| {
             let containers = containers
                 .iter()

@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_listener_without_a_matching_rule_admits_nobody() {
+    fn a_listener_without_a_matching_rule_denies_all_clients() {
         assert_eq!(restricted(&[], &[]).1, EVERYONE);
         assert_eq!(restricted(&["10.0.0.0/8"], &["203.0.113.0/24"]).1, EVERYONE);
     }

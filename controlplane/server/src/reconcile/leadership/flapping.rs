@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn many_changes_within_a_minute_are_told_once() {
+    fn many_changes_within_a_minute_are_reported_once() {
         let mut flapping = FlapDetector::default();
         let begin = Instant::now();
         let mut told = |seconds| flapping.grows(begin + Duration::from_secs(seconds));

@@ -136,7 +136,7 @@ impl<L: Log> Session<L> {
     }
 
     async fn receive(&mut self, message: AgentMessage) -> Result<(), Status> {
-        self.leader_term.presence.agent_heard(&self.id);
+        self.leader_term.presence.record_agent_message(&self.id);
         match message.message {
             Some(Message::Report(report)) => self.report(report).await,
             Some(Message::VolumeJobs(reports)) => {

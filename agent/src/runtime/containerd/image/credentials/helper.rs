@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_helper_is_told_the_server_and_answers_with_credentials() {
+    async fn a_helper_receives_the_server_name_and_returns_credentials() {
         let script = r#"[ "$1" = get ] && printf '{"ServerURL":"x","Username":"u","Secret":"of %s"}' "$(cat)""#;
         let expected = RegistryAuth::Basic("u".into(), "of r.example:5000".into());
         assert_eq!(asked(script).await, Ok(Some(expected)));
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_error_names_the_helper_and_what_it_said() {
+    async fn an_error_includes_the_helpers_name_and_output() {
         for (script, expected) in [
             (
                 "echo the keychain is locked; exit 1",

@@ -77,7 +77,7 @@ fn every_subject_and_operator_chooses_as_in_ecs() {
 }
 
 #[test]
-fn a_mistake_is_named_with_what_was_expected() {
+fn a_syntax_error_names_the_expected_token() {
     for (text, said) in [
         ("", "task:group, found the end"),
         ("zone == a", "task:group, found 'zone'"),

@@ -159,7 +159,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_needs_a_shell_gets_one() {
+    fn only_commands_with_shell_syntax_run_in_a_shell() {
         assert_eq!(arguments("/bin/sh"), ["/bin/sh"]);
         assert_eq!(arguments("cat  /etc/hosts"), ["cat", "/etc/hosts"]);
         assert_eq!(arguments("ls | wc"), ["sh", "-c", "ls | wc"]);

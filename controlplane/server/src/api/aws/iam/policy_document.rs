@@ -118,7 +118,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_wrong_is_named() {
+    fn an_invalid_document_is_rejected_with_its_problem() {
         let allowed = r#""Effect": "Allow", "Action": "ecs:*", "Resource": "*""#;
         assert!(check(&format!(r#"{{"Statement": {{{allowed}}}}}"#), false).is_ok());
         for (document, expected) in [

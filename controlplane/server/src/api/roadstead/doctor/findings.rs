@@ -371,7 +371,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_check_finds_what_is_wrong_and_nothing_on_a_sound_host() {
+    fn each_check_finds_its_problem_and_none_on_a_healthy_host() {
         let status = DescribeControlPlaneResponse {
             members: vec![ControlPlaneMember {
                 leader: Some(true),

@@ -206,7 +206,7 @@ async fn inherited_extensions_need_the_same_permission_as_written_ones() {
 }
 
 #[tokio::test]
-async fn a_denial_of_the_execution_role_holds_at_launch_whoever_started_the_task() {
+async fn a_denial_of_the_execution_role_applies_at_launch_for_every_caller() {
     let fixture = Fixture::create().await;
     let trust = json!({"Statement": {"Effect": "Allow", "Principal": {"Service": "ecs-tasks.amazonaws.com"}, "Action": "sts:AssumeRole"}});
     fixture
@@ -553,7 +553,7 @@ async fn a_rollback_does_not_bring_back_host_access_that_an_admin_removed() {
 }
 
 #[tokio::test]
-async fn the_upgrade_grants_what_the_services_of_a_users_cluster_use_and_doctor_lists_it() {
+async fn the_upgrade_grants_the_permissions_that_a_users_services_need_and_doctor_lists_them() {
     let fixture = Fixture::create().await;
     let (owner, other) = (
         fixture.operator_of("prod").await,

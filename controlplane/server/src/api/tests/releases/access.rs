@@ -50,7 +50,7 @@ async fn a_step_is_checked_again_when_its_turn_comes() {
 }
 
 #[tokio::test]
-async fn a_user_who_cannot_write_the_project_can_apply_but_not_interrupt_its_release() {
+async fn a_user_without_write_access_to_the_project_can_apply_but_not_interrupt_its_release() {
     let fixture = Fixture::with(File::new("web=app:1")).await;
     let ci = user(&fixture.server, "ci", &APPLY, &[]).await;
     let apply = || File::new("web=app:2").set("/spec/up", json!(false));
@@ -85,7 +85,7 @@ async fn a_user_who_cannot_write_the_project_can_apply_but_not_interrupt_its_rel
 }
 
 #[tokio::test]
-async fn a_plan_shows_only_what_its_user_can_read() {
+async fn a_plan_shows_only_resources_that_its_user_can_read() {
     let fixture = Fixture::with(File::new("web=app:1").port(80, "TCP")).await;
     for denied in [
         "ecs:DescribeClusters",

@@ -14,7 +14,7 @@ fn named(name: &str) -> Value {
 }
 
 #[tokio::test]
-async fn a_change_set_lists_what_its_execution_does() {
+async fn a_change_set_lists_the_changes_that_its_execution_makes() {
     let server = Server::start().await;
     let template = |name, other: &str| json!({"Resources": {"First": parameter(name, "1"), "Second": parameter("/second", json!({"Ref": "First"})), other: parameter(other, "1")}});
     let first = template("/a", "Old");

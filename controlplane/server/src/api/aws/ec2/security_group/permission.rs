@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_range_is_refused() {
+    fn invalid_address_ranges_and_ports_are_rejected() {
         for range in ["10.0.0.0", "10.0.0.0/33", "::/0", "everywhere/0"] {
             assert!(tcp(80, range).rules(false).is_err(), "{range}");
         }
