@@ -162,22 +162,21 @@ impl Translator<'_> {
         }
     }
 
-    /// Replaces each `$name` in a part of a call's `set`.
+    /// Fills in the arguments in a part of a call's `set`.
     fn expand(&mut self, template: &Value, arguments: &Map<String, Value>) -> Value {
-        match template {
-            Value::String(text) if text.starts_with('$') => {
-                let (name, fallback) = text[1..].split_once('|').unwrap_or((&text[1..], ""));
-                if let Some(value) = arguments.get(name).filter(|value| self.is_set(value)) {
-                    return value.clone();
-                }
-                if fallback.starts_with('?') {
-                    self.planned.is_approximate = Some(true);
-                }
-                fallback
-                    .trim_start_matches('?')
-                    .replace('#', &self.number.to_string())
-                    .into()
+        if let Some(name) = template["argument"].as_str() {
+            if let Some(value) = arguments.get(name).filter(|value| self.is_set(value)) {
+                return value.clone();
             }
+            if template["isGuess"] == true {
+                self.planned.is_approximate = Some(true);
+            }
+            return match template["numbered"].as_str() {
+                Some(prefix) => format!("{prefix}{}", self.number).into(),
+                None => template["default"].clone(),
+            };
+        }
+        match template {
             Value::Array(items) => items
                 .iter()
                 .map(|item| self.expand(item, arguments))

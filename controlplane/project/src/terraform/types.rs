@@ -1,7 +1,11 @@
 //! The table of resource types, in `types.json`. Each type comes after those that it can depend on.
 //!
-//! A call sends every argument whose name matches a field of AWS's request, and then the fields of its `set`. There, `$name` is an
-//! argument, and `$name|text` has a fallback. In a fallback, `#` is the resource's number, and a leading `?` marks a guess.
+//! A call sends every argument whose name matches a field of AWS's request, and then the fields of its `set`. There, an object with
+//! the field `argument` stands for that argument's value. These fields apply if the plan has no value:
+//!
+//! - `default` is sent instead.
+//! - `numbered` is sent with the resource's number appended, where the provider would generate a unique value.
+//! - `isGuess` means that the provider may send something else, so an error proves nothing.
 
 use std::sync::LazyLock;
 
