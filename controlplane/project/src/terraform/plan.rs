@@ -4,14 +4,15 @@ use std::collections::BTreeSet;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::references::{Configuration, fields, without_indexes};
+use super::references::{Configuration, NewResource, fields, without_indexes};
 
 const HOW: &str =
     "Run `terraform plan -out plan.bin`, and pass the output of `terraform show -json plan.bin`.";
 
-/// A resource of the AWS provider that the apply creates or changes.
+/// A resource of the AWS provider that the apply creates, changes or reads, or an AppSpec that it writes.
+#[derive(Default)]
 pub(super) struct Resource {
     pub(super) address: String,
     /// Its type without `aws_`. `alb` is replaced by `lb`, which is the same resource.
@@ -20,6 +21,9 @@ pub(super) struct Resource {
     pub(super) before: Option<Value>,
     /// Has a stand-in for each value that comes from another new resource.
     pub(super) after: Value,
+    /// The arguments whose stand-ins may be wrong.
+    pub(super) guesses: Vec<String>,
+    pub(super) is_data_source: bool,
     /// The apply deletes a resource of this type, which may free a name or an address.
     pub(super) may_collide: bool,
 }
@@ -59,15 +63,6 @@ pub(super) fn parse(text: &str, skipped_providers: &[String]) -> Result<Vec<Reso
 
     let mut configuration = Configuration::default();
     configuration.add("", &plan.configuration["root_module"]);
-    let mut deleted = BTreeSet::<&str>::new();
-    for planned in &plan.resource_changes {
-        let address = text_of(planned, "address");
-        let instances = configuration.instances.entry(without_indexes(address));
-        instances.or_default().push(address);
-        deleted.extend(has_action(planned, "delete").then(|| text_of(planned, "type")));
-    }
-    // A new revision never collides with an old one.
-    deleted.remove("aws_ecs_task_definition");
 
     let blocks = configuration.blocks.values();
     let providers = BTreeSet::from_iter(blocks.map(|(_, block)| provider(block)));
@@ -79,29 +74,85 @@ pub(super) fn parse(text: &str, skipped_providers: &[String]) -> Result<Vec<Reso
         ));
     }
 
-    let resources = plan.resource_changes.iter().filter_map(|planned| {
-        let (address, change) = (text_of(planned, "address"), &planned["change"]);
-        let kind = text_of(planned, "type").strip_prefix("aws_")?;
-        let block = configuration.blocks.get(&without_indexes(address));
-        let provider = block.map_or("", |(_, block)| provider(block));
-        // A data source has the action `read`.
-        let is_applied = has_action(planned, "create") || has_action(planned, "update");
-        if !is_applied || skipped_providers.iter().any(|name| name == provider) {
-            return None;
-        }
+    let mut applied = Vec::new();
+    let mut deleted = BTreeSet::<String>::new();
+    for planned in &plan.resource_changes {
+        let Some(kind) = text_of(planned, "type").strip_prefix("aws_") else {
+            continue;
+        };
+        let kind = kind
+            .strip_prefix("alb")
+            .map_or_else(|| kind.to_owned(), |rest| format!("lb{rest}"));
+        let address = text_of(planned, "address");
+        let block = without_indexes(address);
+        let provider = configuration
+            .blocks
+            .get(&block)
+            .map_or("", |(_, block)| provider(block));
+        let is_in_aws = skipped_providers.iter().any(|name| name == provider);
 
-        let stand_in = |path: &[&str]| configuration.stand_in(address, path);
-        Some(Resource {
+        deleted.extend(has_action(planned, "delete").then(|| kind.clone()));
+        // The provider computes a policy document by itself.
+        let is_read = has_action(planned, "read") && kind != "iam_policy_document";
+        if !is_in_aws && (is_read || has_action(planned, "create") || has_action(planned, "update"))
+        {
+            applied.push((planned, kind.clone()));
+        }
+        if has_action(planned, "create") {
+            configuration.new_resources.push(NewResource {
+                address,
+                block,
+                kind,
+                is_in_aws,
+            });
+        }
+    }
+    // A new revision never collides with an old one.
+    deleted.remove("ecs_task_definition");
+
+    let resources = applied.into_iter().map(|(planned, kind)| {
+        let (address, change) = (text_of(planned, "address"), &planned["change"]);
+        let mut guesses = Vec::new();
+        let mut stand_in = |path: &[&str]| match path {
+            ["name"] if change["after"]["name_prefix"].is_string() => Value::Null,
+            _ => configuration.stand_in(address, path, &mut guesses),
+        };
+        let after = merge(
+            &change["after"],
+            &change["after_unknown"],
+            &[],
+            &mut stand_in,
+        );
+        Resource {
             address: address.to_owned(),
-            kind: kind
-                .strip_prefix("alb")
-                .map_or_else(|| kind.to_owned(), |rest| format!("lb{rest}")),
             before: has_action(planned, "update").then(|| change["before"].clone()),
-            after: merge(&change["after"], &change["after_unknown"], &[], &stand_in),
-            may_collide: deleted.contains(text_of(planned, "type")),
-        })
+            after,
+            guesses,
+            is_data_source: has_action(planned, "read"),
+            may_collide: deleted.contains(&kind),
+            kind,
+        }
     });
-    Ok(resources.collect())
+    let app_specs = plan.resource_changes.iter().filter_map(app_spec);
+    Ok(resources.chain(app_specs).collect())
+}
+
+/// Selects the files that are AppSpecs for ECS. An unchanged file counts too, because a new one's content is rarely known.
+fn app_spec(planned: &Value) -> Option<Resource> {
+    let after = &planned["change"]["after"];
+    let file_name = text_of(after, "filename").rsplit('/').next()?;
+    let is_for_ecs = match after["content"].as_str() {
+        Some(content) => content.to_lowercase().contains("aws::ecs::service"),
+        None => planned["change"]["after_unknown"]["content"] == true,
+    };
+    let is_app_spec =
+        planned["type"] == "local_file" && file_name.to_lowercase().contains("appspec");
+    (is_app_spec && is_for_ecs).then(|| Resource {
+        address: text_of(planned, "address").to_owned(),
+        kind: "local_file".to_owned(),
+        after: json!({"content": after["content"]}),
+        ..Resource::default()
+    })
 }
 
 /// `unknown` has the shape of `known`, with `true` for each value that the apply computes.
@@ -109,7 +160,7 @@ fn merge(
     known: &Value,
     unknown: &Value,
     path: &[&str],
-    stand_in: &dyn Fn(&[&str]) -> Value,
+    stand_in: &mut dyn FnMut(&[&str]) -> Value,
 ) -> Value {
     match unknown {
         Value::Bool(true) if !path.is_empty() => stand_in(path),

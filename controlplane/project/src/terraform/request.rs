@@ -1,6 +1,6 @@
 //! Builds a resource's requests by matching the names of its arguments with the fields of AWS's model.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use roadstead_proto::console::{PlannedCall, PlannedResource};
@@ -14,7 +14,7 @@ use super::{AWS_MODEL, REFERENCE, UNKNOWN};
 static MODEL: LazyLock<Value> = LazyLock::new(|| AWS_MODEL.parse().expect("the model is JSON"));
 
 /// The arguments whose names differ from those of their fields in more than spelling.
-const ALIASES: [(&str, &str); 11] = [
+const ALIASES: [(&str, &str); 12] = [
     ("arn", "TargetGroupArn"),
     ("client_alias", "clientAliases"),
     ("configure_at_launch", "configuredAtLaunch"),
@@ -22,11 +22,16 @@ const ALIASES: [(&str, &str); 11] = [
     ("elb_name", "loadBalancerName"),
     ("host_path", "host"),
     ("input_paths", "InputPathsMap"),
+    ("metric", "MetricStat"),
     ("ordered_placement_strategy", "placementStrategy"),
     ("s3_bucket_encryption_enabled", "s3EncryptionEnabled"),
     ("size_in_gb", "sizeInGiB"),
     ("stickiness", "TargetGroupStickinessConfig"),
 ];
+
+/// The first words of the arguments that need no request: the resource's own names, its tags, and options of the provider.
+const NEVER_SENT: &str =
+    "arn force id name recovery region sigint skip tags timeouts triggers wait";
 
 /// A request, or one of its fields. Scalars and maps have no children.
 #[derive(Default)]
@@ -38,7 +43,7 @@ struct Field {
 impl Field {
     fn from_model(entry: &Type, action: &str) -> Self {
         let (service, name) = action.split_once(':').unwrap_or_default();
-        let paths = MODEL["services"][service][name]
+        let paths = MODEL["services"][service.replace("cloudwatch", "monitoring")][name]
             .as_array()
             .into_iter()
             .flatten();
@@ -72,7 +77,13 @@ impl Field {
             .iter()
             .find(|(own, _)| *own == argument)
             .map_or("", |(_, field)| field);
-        let names = [argument, &format!("{argument}Config"), alias].map(letters);
+        let names = [
+            argument,
+            &format!("{argument}Config"),
+            &format!("{argument}List"),
+            alias,
+        ]
+        .map(letters);
         names
             .iter()
             .find_map(|name| self.children.iter().find(|(own, _)| letters(own) == *name))
@@ -98,6 +109,7 @@ pub(super) fn translate(resource: &Resource, number: usize) -> PlannedResource {
     let mut translator = Translator {
         resource,
         number,
+        unsent: settings(&resource.after, resource.before.as_ref()),
         planned: PlannedResource {
             address: Some(resource.address.clone()),
             kind: Some(resource.kind.clone()),
@@ -105,17 +117,54 @@ pub(super) fn translate(resource: &Resource, number: usize) -> PlannedResource {
             ..PlannedResource::default()
         },
     };
-    if let Some(entry) = types::find(&resource.kind) {
-        for call in &entry.calls {
-            translator.add(call, &Field::from_model(entry, &call.action));
-        }
+    let Some(entry) = types::find(&resource.kind).filter(|_| !resource.is_data_source) else {
+        return translator.planned;
+    };
+    for call in &entry.calls {
+        translator.add(call, &Field::from_model(entry, &call.action));
     }
-    translator.planned
+
+    let Translator {
+        mut planned,
+        unsent,
+        ..
+    } = translator;
+    let guesses = resource
+        .guesses
+        .iter()
+        .filter(|path| !unsent.contains(*path));
+    planned.unknown_arguments.extend(guesses.cloned());
+    if !planned.calls.is_empty() {
+        planned.unsent_arguments = Vec::from_iter(unsent);
+    }
+    planned
+}
+
+/// Returns the names of the arguments that the provider sends in one request or another.
+fn settings(arguments: &Value, before: Option<&Value>) -> BTreeSet<String> {
+    let changed = fields(arguments).filter(|(name, value)| {
+        let word = name.split('_').next();
+        !is_off(value)
+            && before.is_none_or(|before| before[name.as_str()] != **value)
+            && !NEVER_SENT.split(' ').any(|own| Some(own) == word)
+    });
+    changed.map(|(name, _)| name.clone()).collect()
+}
+
+fn is_empty(value: &Value) -> bool {
+    value.is_null() || *value == "" || value.as_array().is_some_and(Vec::is_empty)
+}
+
+/// The provider makes no extra request for such a value.
+fn is_off(value: &Value) -> bool {
+    is_empty(value) || *value == false || *value == 0
 }
 
 struct Translator<'a> {
     resource: &'a Resource,
     number: usize,
+    /// The arguments that no call has used so far.
+    unsent: BTreeSet<String>,
     planned: PlannedResource,
 }
 
@@ -125,7 +174,9 @@ impl Translator<'_> {
         let is_unchanged = |name: &str| before.as_ref().is_some_and(|old| old[name] == after[name]);
         let blocks = match (&call.on, before, &call.each) {
             (Occasion::Create, Some(_), _) | (Occasion::Update, None, _) => return,
-            (_, _, Some(name)) if is_unchanged(name) || !self.is_set(&after[name]) => return,
+            (_, _, Some(name)) if is_unchanged(name) || is_off(&after[name]) => return,
+            // An unknown value cannot affect the other calls, so it only remains unsent.
+            (_, _, Some(name)) if !after[name][UNKNOWN].is_null() => return,
             (_, _, Some(name)) => after[name].as_array().cloned(),
             (_, _, None) => None,
         };
@@ -134,7 +185,9 @@ impl Translator<'_> {
             self.planned.is_approximate = Some(true);
         }
 
+        self.unsent.retain(|name| Some(name) != call.each.as_ref());
         for block in blocks.unwrap_or(vec![Value::Null]) {
+            self.unsent.extend(settings(&block, None));
             let arguments = Map::from_iter(
                 fields(after)
                     .chain(fields(&block))
@@ -150,6 +203,7 @@ impl Translator<'_> {
                         .child(name)
                         .is_some_and(|(field, _)| !call.set.contains_key(field))
             });
+            self.unsent.retain(|name| !input.contains_key(name));
             for (name, template) in &call.set {
                 input.insert(name.clone(), self.expand(template, &arguments));
             }
@@ -165,6 +219,7 @@ impl Translator<'_> {
     /// Fills in the arguments in a part of a call's `set`.
     fn expand(&mut self, template: &Value, arguments: &Map<String, Value>) -> Value {
         if let Some(name) = template["argument"].as_str() {
+            self.unsent.remove(name);
             if let Some(value) = arguments.get(name).filter(|value| self.is_set(value)) {
                 return value.clone();
             }
@@ -195,10 +250,7 @@ impl Translator<'_> {
         self.planned
             .unknown_arguments
             .extend(unknown.map(str::to_owned));
-        unknown.is_none()
-            && !value.is_null()
-            && *value != ""
-            && value.as_array().is_none_or(|items| !items.is_empty())
+        unknown.is_none() && !is_empty(value)
     }
 
     fn convert(&mut self, value: &Value, field: &Field) -> Value {
@@ -264,6 +316,13 @@ impl Translator<'_> {
             let value = match (name.as_str(), value) {
                 ("assign_public_ip", Value::Bool(true)) => "ENABLED".into(),
                 ("assign_public_ip", Value::Bool(false)) => "DISABLED".into(),
+                // Terraform has one block for a metric and its statistic.
+                ("metric", _) if own == "MetricStat" => {
+                    let block = &value[0];
+                    let metric = json!({"namespace": block["namespace"], "metric_name": block["metric_name"], "dimensions": block["dimensions"]});
+                    let statistic = json!({"metric": metric, "period": block["period"], "stat": block["stat"], "unit": block["unit"]});
+                    self.block(&statistic, child)
+                }
                 _ => self.convert(value, child),
             };
             message.insert(own.clone(), value);

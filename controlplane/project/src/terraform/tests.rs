@@ -78,9 +78,108 @@ fn an_unknown_value_is_traced_through_the_variables_of_modules() {
     );
     assert_eq!(
         with(json!(["local.key"])),
-        (Value::Null, vec!["kms_key_id".to_owned()])
+        (
+            json!({"$ref": "aws_kms_key.logs[0].id"}),
+            vec!["kms_key_id".to_owned()]
+        )
     );
     assert_eq!(with(json!(["var.unset"])), (Value::Null, Vec::new()));
+}
+
+#[test]
+fn a_splat_gets_the_nearest_instance_as_a_guess() {
+    let changes = [
+        creation("aws_subnet.a[0]", &json!({}), &json!({})),
+        creation("aws_subnet.a[1]", &json!({}), &json!({})),
+        creation("aws_subnet.b[0]", &json!({}), &json!({})),
+        creation(
+            "aws_route_table_association.a[0]",
+            &json!({}),
+            &json!({"subnet_id": true}),
+        ),
+    ];
+    let expressions = json!({"subnet_id": {"references": ["aws_subnet.a", "count.index"]}});
+    let module = json!({"resources": [{"address": "aws_route_table_association.a", "expressions": expressions}]});
+
+    let input = json!({"SubnetId": {"$ref": "aws_subnet.a[0].id"}});
+    assert_eq!(
+        request(&changes, &module),
+        (input, vec!["subnet_id".to_owned()])
+    );
+}
+
+#[test]
+fn a_key_in_aws_gets_an_arn_of_another_account() {
+    let changes = [
+        creation("aws_kms_key.a", &json!({}), &json!({})),
+        creation(
+            "aws_secretsmanager_secret.a",
+            &json!({}),
+            &json!({"kms_key_id": true}),
+        ),
+    ];
+    let module = json!({"resources": [
+        {"address": "aws_kms_key.a", "provider_config_key": "aws.amazon"},
+        {"address": "aws_secretsmanager_secret.a", "expressions": {"kms_key_id": {"references": ["aws_kms_key.a.key_id"]}}},
+    ]});
+    let request = translate(&plan(&changes, &module), &["aws.amazon".to_owned()]).unwrap();
+
+    let input: Value = request.resources[0].calls[0].input().parse().unwrap();
+    assert_eq!(
+        input["KmsKeyId"],
+        "arn:aws:kms:us-east-1:111111111111:key/aws_kms_key.a"
+    );
+}
+
+#[test]
+fn the_metric_of_an_alarm_s_query_is_split_from_its_statistic() {
+    let metric = json!({"namespace": "Shop", "metric_name": "Orders", "dimensions": {"team": "a"}, "period": 60, "stat": "Sum", "unit": null});
+    let after = json!({"alarm_name": "a", "metric_query": [{"id": "m", "metric": [metric]}]});
+    let changes = [creation(
+        "aws_cloudwatch_metric_alarm.a",
+        &after,
+        &json!({}),
+    )];
+
+    let metric = json!({"Namespace": "Shop", "MetricName": "Orders", "Dimensions": [{"Name": "team", "Value": "a"}]});
+    let query = json!({"Id": "m", "MetricStat": {"Metric": metric, "Period": 60, "Stat": "Sum"}});
+    let input = json!({"AlarmName": "a", "Metrics": [query]});
+    assert_eq!(request(&changes, &json!({})), (input, Vec::new()));
+}
+
+#[test]
+fn settings_without_a_request_are_listed() {
+    let after = json!({"name_prefix": "a", "idle_timeout": 30, "internal": false, "subnets": ["a"], "tags_all": {"team": "a"}});
+    let changes = [creation(
+        "aws_lb.a",
+        &after,
+        &json!({"name": true, "arn": true}),
+    )];
+    let module = json!({"resources": [{"address": "aws_lb.a", "expressions": {"name": {"references": ["local.name"]}}}]});
+    let resource = translate(&plan(&changes, &module), &[])
+        .unwrap()
+        .resources
+        .remove(0);
+
+    assert_eq!(resource.unsent_arguments, ["idle_timeout"]);
+    assert_eq!(resource.unknown_arguments, [""; 0]);
+}
+
+#[test]
+fn only_files_that_are_app_specs_for_ecs_are_sent() {
+    let file = |name: &str, content: &str| {
+        json!({"address": format!("local_file.{name}"), "type": "local_file",
+            "change": {"actions": ["no-op"], "after": {"filename": format!("appspecs/{name}"), "content": content}}})
+    };
+    let changes = [
+        file("appspec", "Type: AWS::ECS::Service"),
+        file("template", "Type: AWS::ECS::Service"),
+        file("ec2_appspec", "os: linux"),
+    ];
+    let request = translate(&plan(&changes, &json!({})), &[]).unwrap();
+
+    assert_eq!(request.resources.len(), 1);
+    assert_eq!(request.resources[0].address(), "local_file.appspec");
 }
 
 #[test]

@@ -28,6 +28,8 @@ pub struct Type {
     /// JSON pointers into the response of the first call.
     pub id: Option<String>,
     pub arn: Option<String>,
+    /// The endings of the arguments in which other resources name one of this type.
+    named_by: String,
     /// Paths that AWS's model leaves out.
     pub(super) extra_fields: String,
     pub calls: Vec<Call>,
@@ -56,6 +58,15 @@ pub(super) enum Occasion {
 /// Types outside the table come first, so that their absence is known when others need them.
 pub(super) fn position(kind: &str) -> Option<usize> {
     TYPES.iter().position(|entry| entry.kind == kind)
+}
+
+/// Returns the types whose ID or ARN an argument takes.
+pub(super) fn named_by(argument: &str) -> Vec<&'static str> {
+    let named = TYPES.iter().filter(|entry| {
+        let mut endings = entry.named_by.split_whitespace();
+        endings.any(|ending| argument.ends_with(ending))
+    });
+    named.map(|entry| entry.kind.as_str()).collect()
 }
 
 #[must_use]

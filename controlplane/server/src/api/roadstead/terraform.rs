@@ -21,6 +21,7 @@ use roadstead_wire::request::Problem;
 use roadstead_wire::{ErrorKind, json};
 use serde_json::Value;
 
+use crate::api::aws::code_deploy::app_spec::Revision;
 use crate::api::local_client::LocalClient;
 use crate::api::table::{self, handler};
 use crate::api::{Api, Dialect, operations};
@@ -39,7 +40,12 @@ const MAX_RESOURCES: usize = 10_000;
 /// Well below `ctl`'s timeout. The remaining resources are not checked.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// These encrypt a value, as a listener's login does. The first encryption creates the sealing key outside the copy.
-const SEALING_ACTIONS: [&str; 3] = ["kms:CreateKey", "sns:Subscribe", "ssm:PutParameter"];
+const SEALING_ACTIONS: [&str; 4] = [
+    "acm:RequestCertificate",
+    "kms:CreateKey",
+    "sns:Subscribe",
+    "ssm:PutParameter",
+];
 
 async fn check_plan(api: &Api, request: CheckPlanRequest) -> Result<CheckPlanResponse, ApiError> {
     within(request.resources.len(), MAX_RESOURCES, "resources")?;
@@ -117,9 +123,16 @@ impl DryRun {
             self.incomplete.insert(resource.kind().to_owned());
         }
 
-        for argument in unknown {
-            let mut finding = not_checked("These values are known only during the apply.");
-            finding.argument = Some(argument);
+        let unsent = resource
+            .unsent_arguments
+            .iter()
+            .map(|name| (name, "The check makes no request with these arguments."));
+        let unknown = unknown
+            .iter()
+            .map(|name| (name, "These values are known only during the apply."));
+        for (argument, reason) in unknown.chain(unsent) {
+            let mut finding = not_checked(reason);
+            finding.argument = Some(argument.clone());
             self.findings.push(*finding);
         }
     }
@@ -137,6 +150,9 @@ impl DryRun {
     ) -> Result<(), Stop> {
         for call in &resource.calls {
             let mut input = call.input().parse().unwrap_or(Value::Null);
+            if call.action() == "codedeploy:CreateDeployment" {
+                return check_app_spec(&input["revision"]);
+            }
             self.resolve(&mut input, unknown);
             self.admit(entry, call, &input)?;
             let response = self.call(call.action(), &input).await.map_err(stop)?;
@@ -197,9 +213,7 @@ impl DryRun {
         let mut problems = (json.problems)(&input);
         if problems.iter().any(Problem::is_unsupported) {
             problems.retain(Problem::is_unsupported);
-            let mut finding = meets("REJECTED", &UNSUPPORTED_ARGUMENTS);
-            finding.message = Some(handler::aws_problems(&problems));
-            return Err(finding);
+            return Err(unsupported(handler::aws_problems(&problems)));
         }
         // The provider validates the types of its arguments, so a malformed value comes from the translation.
         if !problems.is_empty() {
@@ -306,13 +320,33 @@ impl DryRun {
 /// The finding that ends a resource's calls.
 type Stop = Box<PlanFinding>;
 
+/// Only reads the AppSpec, because the plan does not show which deployment group will get it.
+fn check_app_spec(revision: &Value) -> Result<(), Stop> {
+    if revision["appSpecContent"]["content"].is_null() {
+        let step = "The content is known only after the apply. Plan and check again before your first release, \
+            because an AppSpec with Hooks is rejected.";
+        return Err(finding("UNKNOWN", "AppSpecs", step));
+    }
+    let revision: Revision = serde_json::from_value(revision.clone())
+        .map_err(|error| not_checked(&error.to_string()))?;
+    let target = revision.target().map(drop);
+    target.map_err(|error| finding("NO_RELEASE", "AppSpecs", &error.into_message()))
+}
+
 fn stop(error: ApiError) -> Stop {
     match error.kind() {
+        ErrorKind::Unsupported => unsupported(error.into_message()),
         ErrorKind::Invalid => finding("REJECTED", "requests", &error.into_message()),
         ErrorKind::NotFound => not_checked(&format!("{DOUBT} {}", error.into_message())),
         // Terraform may have other permissions, and it deletes or adopts resources.
         _ => not_checked(&error.into_message()),
     }
+}
+
+fn unsupported(message: String) -> Stop {
+    let mut finding = meets("REJECTED", &UNSUPPORTED_ARGUMENTS);
+    finding.message = Some(message);
+    finding
 }
 
 fn not_checked(reason: &str) -> Stop {

@@ -84,17 +84,17 @@ async fn the_rejections_of_the_handlers_are_announced() {
         (
             "aws_lb_target_group.a",
             json!({"name": "a", "target_type": "lambda"}),
-            "REJECTED",
+            "REJECTED unsupported-arguments",
         ),
         (
             "aws_lb_target_group.a",
             json!({"name": "a", "port": 80, "protocol": "TCP", "target_type": "ip", "preserve_client_ip": "true"}),
-            "REJECTED",
+            "REJECTED unsupported-arguments",
         ),
         (
             "aws_secretsmanager_secret.a",
             json!({"name": "a", "kms_key_id": key}),
-            "REJECTED",
+            "REJECTED unsupported-arguments",
         ),
         (
             "aws_lb.a",
@@ -137,7 +137,53 @@ async fn a_lambda_hook_and_a_lack_of_hosts_are_announced() {
 
     let expected = [
         "aws_ecs_task_definition.a NO_HOST",
-        "aws_ecs_service.a REJECTED",
+        "aws_ecs_service.a REJECTED unsupported-arguments",
+    ];
+    assert_eq!(check(&server, &request).await, expected);
+}
+
+#[tokio::test]
+async fn an_unsupported_value_is_a_stop_even_if_other_values_are_unknown() {
+    let server = Server::start().await;
+    let request = plan(&json!({
+        "aws_vpc.a": {"cidr_block": "10.8.0.0/16"},
+        "aws_lb_target_group.a": {"port": 80, "protocol": "TCP", "target_type": "ip", "vpc_id": "$local.vpc", "preserve_client_ip": "true"},
+    }));
+
+    let expected = [
+        "aws_lb_target_group.a REJECTED unsupported-arguments",
+        "aws_lb_target_group.a UNKNOWN vpc_id",
+    ];
+    assert_eq!(check(&server, &request).await, expected);
+}
+
+#[tokio::test]
+async fn an_app_spec_is_read_as_a_deployment_would_read_it() {
+    let server = Server::start().await;
+    let service = json!({"TargetService": {"Type": "AWS::ECS::Service", "Properties": {"TaskDefinition": "web"}}});
+    let plain = json!({"version": 1, "Resources": [service], "Hooks": null});
+    let hooked = json!({"Resources": [service], "Hooks": [{"AfterAllowTestTraffic": "test"}]});
+    let request = plan(&json!({
+        "local_file.hooked": {"filename": "a/appspec.json", "content": hooked.to_string()},
+        "local_file.later": {"filename": "b/appspec.json", "content": "$aws_ecs_task_definition.a.arn"},
+        "local_file.plain": {"filename": "c/appspec.json", "content": plain.to_string()},
+    }));
+
+    let expected = ["local_file.hooked NO_RELEASE", "local_file.later UNKNOWN"];
+    assert_eq!(check(&server, &request).await, expected);
+}
+
+#[tokio::test]
+async fn a_data_source_of_another_service_must_stay_in_aws() {
+    let server = Server::start().await;
+    let changes = ["aws_s3_bucket", "aws_iam_policy_document", "aws_vpc"]
+        .map(|kind| json!({"address": format!("data.{kind}.a"), "type": kind, "change": {"actions": ["read"], "after": {}}}));
+    let plan = json!({"planned_values": {}, "resource_changes": changes});
+    let request = translate(&plan.to_string(), &[]).unwrap();
+
+    let expected = [
+        "data.aws_s3_bucket.a STAYS_IN_AWS other-services",
+        "data.aws_vpc.a UNKNOWN",
     ];
     assert_eq!(check(&server, &request).await, expected);
 }

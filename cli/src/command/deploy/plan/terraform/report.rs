@@ -12,7 +12,7 @@ use serde_json::json;
 const MAX_LISTED: usize = 10;
 
 /// The outcomes with their headings, in the order of the report.
-const OUTCOMES: [(&str, &str); 6] = [
+const OUTCOMES: [(&str, &str); 7] = [
     ("STAYS_IN_AWS", "Must stay in AWS"),
     ("REJECTED", "Rejected"),
     (
@@ -20,6 +20,7 @@ const OUTCOMES: [(&str, &str); 6] = [
         "Rejected until an admin accepts the difference",
     ),
     ("NO_HOST", "No host can run these tasks"),
+    ("NO_RELEASE", "Releases with these files are rejected"),
     ("UNKNOWN", "Not checked"),
     ("NO_EFFECT", "Stored without effect"),
 ];
@@ -71,14 +72,14 @@ impl Report {
         BTreeSet::from_iter(findings.map(PlanFinding::address)).len()
     }
 
-    /// Returns the error of a plan that would stop, or whose tasks would not start.
+    /// Returns the error of a plan that would stop, or whose tasks or releases would not start.
     pub(super) fn failure(&self) -> Option<String> {
         let stops = self.count(&["STAYS_IN_AWS", "REJECTED", "NEEDS_ACCEPTANCE"]);
         let total = self.checked_resources;
-        match (stops, self.count(&["NO_HOST"])) {
+        match (stops, self.count(&["NO_HOST", "NO_RELEASE"])) {
             (0, 0) => None,
-            (0, tasks) => Some(format!(
-                "the apply would succeed, but no host can run {tasks} of its task definitions"
+            (0, unusable) => Some(format!(
+                "the apply would succeed, but {unusable} of its task definitions and AppSpecs cannot be deployed"
             )),
             (stops, _) => Some(format!(
                 "the apply would stop at {stops} of {total} resources"
@@ -107,7 +108,12 @@ impl Report {
             );
         }
 
-        let _ = write!(text, "Checked {} resources.", self.checked_resources);
+        let (total, incomplete) = (self.checked_resources, self.count(&["UNKNOWN"]));
+        let _ = write!(
+            text,
+            "Checked {} of {total} resources completely.",
+            total.saturating_sub(incomplete)
+        );
         if self.failure().is_none() {
             text += " Nothing known stops the apply.";
         }
@@ -179,7 +185,7 @@ mod tests {
                 - aws_x.a
 
             To store those settings without their effect, run `ctl setting set accept-differences efs-backups,encryption-at-rest`.
-            Checked 3 resources."#]]
+            Checked 2 of 3 resources completely."#]]
         .assert_eq(&report.render());
     }
 }
