@@ -124,18 +124,12 @@ pub(super) fn translate(resource: &Resource, number: usize) -> PlannedResource {
         translator.add(call, &Field::from_model(entry, &call.action));
     }
 
-    let Translator {
-        mut planned,
-        unsent,
-        ..
-    } = translator;
-    let guesses = resource
-        .guesses
-        .iter()
-        .filter(|path| !unsent.contains(*path));
-    planned.unknown_arguments.extend(guesses.cloned());
+    let mut planned = translator.planned;
+    let mut guesses = resource.guesses.clone();
+    guesses.retain(|path| !translator.unsent.contains(path));
+    planned.unknown_arguments.extend(guesses);
     if !planned.calls.is_empty() {
-        planned.unsent_arguments = Vec::from_iter(unsent);
+        planned.unsent_arguments = Vec::from_iter(translator.unsent);
     }
     planned
 }

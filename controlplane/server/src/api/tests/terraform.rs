@@ -1,12 +1,15 @@
 //! `ctl plan terraform` reports what the real handlers make of a plan, and changes nothing.
 
 use prost::Message as _;
+use roadstead_core::state::principal::Principal;
 use roadstead_project::terraform::translate;
 use roadstead_proto::console::{CheckPlanRequest, CheckPlanResponse, PlannedCall, terraform_rpc};
+use roadstead_wire::protocol::Protocol;
 use serde_json::{Value, json};
 
 use super::permissions::user;
 use super::server::Server;
+use crate::front::json_call::Via;
 
 /// Builds the plan that creates these resources. A top-level value such as `$aws_vpc.a.id` is unknown, and refers to that name.
 fn plan(resources: &Value) -> CheckPlanRequest {
@@ -240,4 +243,63 @@ async fn a_dry_run_does_not_create_the_sealing_key() {
 
     check(&server, &request).await;
     assert_eq!(server.api.newest().sealing_key, before);
+}
+
+#[tokio::test]
+async fn terraform_reads_the_weights_that_it_wrote() {
+    let server = Server::start().await;
+    let mut groups = Vec::new();
+    for name in ["blue", "green"] {
+        let input = json!({"Name": name, "Port": 80, "Protocol": "HTTP", "TargetType": "ip"});
+        let pointer = "/TargetGroups/0/TargetGroupArn";
+        groups.push(
+            server
+                .field("elasticloadbalancing:CreateTargetGroup", input, pointer)
+                .await,
+        );
+    }
+    let pointer = "/LoadBalancers/0/LoadBalancerArn";
+    let balancer = server
+        .field(
+            "elasticloadbalancing:CreateLoadBalancer",
+            json!({"Name": "a"}),
+            pointer,
+        )
+        .await;
+    let weights = json!([{"TargetGroupArn": groups[0], "Weight": 0}, {"TargetGroupArn": groups[1], "Weight": 100}]);
+    let actions = json!([{"Type": "forward", "ForwardConfig": {"TargetGroups": weights}}]);
+    let input = json!({"LoadBalancerArn": balancer, "Port": 8080, "Protocol": "HTTP", "DefaultActions": actions});
+    let listener = server
+        .field(
+            "elasticloadbalancing:CreateListener",
+            input,
+            "/Listeners/0/ListenerArn",
+        )
+        .await;
+
+    let container = json!({"name": "app", "image": "app", "memory": 64, "portMappings": [{"containerPort": 80}]});
+    let definition =
+        json!({"family": "app", "networkMode": "awsvpc", "containerDefinitions": [container]});
+    server.ok("ecs:RegisterTaskDefinition", definition).await;
+    let advanced =
+        json!({"alternateTargetGroupArn": groups[1], "productionListenerRule": listener});
+    let target = json!({"targetGroupArn": groups[0], "containerName": "app", "containerPort": 80, "advancedConfiguration": advanced});
+    let service = json!({"serviceName": "app", "taskDefinition": "app", "desiredCount": 0, "loadBalancers": [target]});
+    server.ok("ecs:CreateService", service).await;
+
+    for (caller, is_as_written) in [("terraform", true), ("operator", false)] {
+        let caller = Principal::Operator(caller.to_owned());
+        let action = "elasticloadbalancing:DescribeRules";
+        let response = server
+            .call(
+                caller,
+                Via::Aws(Protocol::Json),
+                action,
+                json!({"ListenerArn": listener}),
+            )
+            .await
+            .unwrap();
+        let read = &response["Rules"][0]["Actions"][0]["ForwardConfig"]["TargetGroups"];
+        assert_eq!(read[1]["Weight"] == 100, is_as_written, "{read}");
+    }
 }
