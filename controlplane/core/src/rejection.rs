@@ -159,6 +159,7 @@ pub enum Detail {
     InUse,
     InvalidTag,
     TooManyTags,
+    Unsupported,
     /// A detail that a newer server has added.
     #[serde(other)]
     Other,
@@ -200,6 +201,12 @@ impl Rejection {
             detail: Some(detail),
             ..self
         }
+    }
+
+    /// Marks the rejection of a value that AWS supports and Roadstead does not.
+    #[must_use]
+    pub fn unsupported(self) -> Self {
+        self.with_detail(Detail::Unsupported)
     }
 
     /// Creates a `ClientException`, for an invalid request.

@@ -65,7 +65,7 @@ struct Pair<'a> {
 }
 
 /// The weights of all services that have two target groups.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Weights<'a>(BTreeMap<&'a TargetGroupName, Pair<'a>>);
 
 impl<'a> Weights<'a> {

@@ -245,6 +245,7 @@ fn rejection_kind(rejection: &Rejection) -> ErrorKind {
         (_, Some(Cause::ServiceExists)) => ErrorKind::AlreadyExists,
         (Some(Detail::InUse), _) | (_, Some(Cause::ServiceHasTasks)) => ErrorKind::InUse,
         (Some(Detail::TooManyTags), _) => ErrorKind::LimitExceeded,
+        (Some(Detail::Unsupported), _) => ErrorKind::Unsupported,
         _ => classify(rejection.exception).0,
     }
 }

@@ -7,6 +7,8 @@ use http::StatusCode;
 pub enum ErrorKind {
     /// The request breaks a rule that no other kind describes.
     Invalid,
+    /// The request has a value that Roadstead does not support, whatever its other values and the state are.
+    Unsupported,
     /// The resource does not exist, or has been deleted and is only kept for a while.
     NotFound,
     AlreadyExists,

@@ -86,6 +86,13 @@ const MESSAGES: &[Message] = &[
         ],
     ),
     (
+        "PutScalingPolicyRequest",
+        &[(
+            "PredictiveScalingPolicyConfiguration",
+            "not supported yet; remove the whole policy, or use target tracking",
+        )],
+    ),
+    (
         "RunTaskRequest",
         &[(
             "referenceId",

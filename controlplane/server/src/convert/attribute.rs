@@ -155,7 +155,7 @@ pub(super) fn check_fixed(
             "{resource} attribute {key} is not supported with the value '{value:.40}'; omit it, or use '{default}'"
         ),
         None => format!("{resource} attribute key '{key}' is not supported"),
-    }))
+    }).unsupported())
 }
 
 /// Returns the supported value that behaves like `value`.

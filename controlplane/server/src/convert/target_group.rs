@@ -32,7 +32,8 @@ pub(crate) fn spec_for(
         Some("TCP_UDP") => Ok(network_spec(TargetProtocol::TcpUdp)),
         Some(other) => Err(Rejection::validation(format!(
             "protocol '{other}' is not supported; use HTTP, HTTPS, TCP, UDP or TCP_UDP"
-        ))),
+        ))
+        .unsupported()),
     }
 }
 

@@ -150,7 +150,7 @@ fn platform_from_proto(platform: ecs::RuntimePlatform) -> Result<RuntimePlatform
         Some(other) => {
             return Err(Rejection::client(format!(
                 "runtimePlatform.operatingSystemFamily '{other}' is not supported; container instances run LINUX."
-            )));
+            )).unsupported());
         }
     };
     Ok(RuntimePlatform {

@@ -45,11 +45,17 @@ pub(super) fn resolve(
 ) -> Result<Option<KmsKey>, Rejection> {
     let reference =
         reference.filter(|reference| !reference.is_empty() && !is_aws_managed(reference));
-    reference
-        .map(|reference| {
-            KmsKey::find(state, reference).ok_or_else(|| Rejection::invalid(unknown_key(reference)))
-        })
-        .transpose()
+    let Some(reference) = reference else {
+        return Ok(None);
+    };
+
+    let rejection = Rejection::invalid(unknown_key(reference));
+    match KmsKey::find(state, reference) {
+        Some(key) => Ok(Some(key)),
+        // Key IDs are generated, so no later request can create this key. It is usually one in AWS.
+        None if reference.contains(":key/") => Err(rejection.unsupported()),
+        None => Err(rejection),
+    }
 }
 
 /// Encrypts a value. A key whose rotation is due gets its new material first.

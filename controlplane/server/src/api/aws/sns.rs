@@ -92,7 +92,9 @@ struct CreateTopicRequest {
 
 async fn create(api: &Api, request: CreateTopicRequest) -> Result<Value, ApiError> {
     if request.name.ends_with(".fifo") {
-        return Err(Rejection::invalid("FIFO topics are not supported.").into());
+        return Err(Rejection::invalid("FIFO topics are not supported.")
+            .unsupported()
+            .into());
     }
     let name = simple_name(&request.name, 256, "Name")?;
     let tags = request.tags.checked()?;

@@ -187,9 +187,13 @@ fn hook(given: &ecs::DeploymentLifecycleHook) -> Result<Hook, Rejection> {
     let calls = choice("targetType", TARGET_TYPES, given.target_type.as_deref())?.unwrap_or(true);
     let url = calls.then(|| given.hook_target_arn().to_owned());
     if let Some(Err(why)) = url.as_deref().map(webhook::check) {
-        return Err(Rejection::invalid(format!(
+        let rejection = Rejection::invalid(format!(
             "hookTargetArn must be a URL, which is called in place of a Lambda function: {why}. A hook with targetType PAUSE needs none."
-        )));
+        ));
+        if given.hook_target_arn().starts_with("arn:") {
+            return Err(rejection.unsupported());
+        }
+        return Err(rejection);
     }
     if let Some(Err(error)) = given
         .hook_details

@@ -38,7 +38,8 @@ pub(super) fn from_request(
     {
         return Err(Rejection::invalid(format!(
             "deploymentController {other} is not supported; use ECS or CODE_DEPLOY."
-        )));
+        ))
+        .unsupported());
     }
     let rebalancing = request.availability_zone_rebalancing.as_deref();
     Ok(ServiceSettings {
@@ -159,7 +160,8 @@ pub(crate) fn launch_type(given: Option<&str>) -> Result<Option<LaunchType>, Rej
         Some("FARGATE") => Ok(Some(LaunchType::Fargate)),
         Some(other) => Err(Rejection::invalid(format!(
             "launchType '{other}' is not supported; use EC2 or FARGATE."
-        ))),
+        ))
+        .unsupported()),
     }
 }
 

@@ -187,7 +187,8 @@ fn log_from_proto(log: ecs::LogConfiguration) -> Result<LogConfiguration, Reject
         other => {
             return Err(Rejection::client(format!(
                 "Log driver '{other}' is not supported; use awslogs, json-file or awsfirelens."
-            )));
+            ))
+            .unsupported());
         }
     };
     if driver == LogDriver::Awslogs

@@ -86,7 +86,9 @@ impl Revision {
         let spec: AppSpec = request::read(&yaml::parse(&content)?)
             .map_err(|problems| console_problems(&problems))?;
         if !spec.hooks.is_empty() {
-            return Err("Hooks name Lambda functions, which Roadstead cannot call".to_owned());
+            return Err("Hooks name Lambda functions, which Roadstead cannot call. Remove them. To test a release before it \
+                gets traffic, give the group's deploymentReadyOption the action STOP_DEPLOYMENT and a wait time, and call ContinueDeployment."
+                .to_owned());
         }
         let mut resources = spec.resources.into_iter().flat_map(BTreeMap::into_values);
         match (resources.next(), resources.next()) {

@@ -96,7 +96,7 @@ pub(super) async fn describe(
     within(request.listener_arns.len(), 100, "listenerArns")?;
     let state = api.read().await?;
     let arns = state.arns();
-    let weights = Weights::from_state(&state);
+    let weights = described_weights(api, &state);
     if !request.listener_arns.is_empty() {
         let find = |arn: &String| {
             let id = name::listener(Some(arn))?;
@@ -132,6 +132,14 @@ pub(super) async fn describe(
     Ok(DescribeListenersResponse {
         listeners: told(api, listed.collect()),
     })
+}
+
+/// Terraform gets the weights that it wrote. Otherwise it would plan to reset them after every second deployment.
+pub(super) fn described_weights<'a>(api: &Api, state: &'a ClusterState) -> Weights<'a> {
+    if api.context.is_terraform {
+        return Weights::default();
+    }
+    Weights::from_state(state)
 }
 
 /// Updates only the fields set in the request.

@@ -57,6 +57,7 @@ pub(super) async fn create(
             return Err(Rejection::validation(format!(
                 "type '{other}' is not supported; use application or network"
             ))
+            .unsupported()
             .into());
         }
     };

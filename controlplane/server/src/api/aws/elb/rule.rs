@@ -1,7 +1,6 @@
 //! Operations on the rules of a listener.
 
 use roadstead_core::id::{ListenerRef, RuleId};
-use roadstead_core::weights::Weights;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
 use roadstead_proto::elb::{
     CreateRuleRequest, CreateRuleResponse, DeleteRuleRequest, DeleteRuleResponse,
@@ -39,7 +38,7 @@ pub(super) async fn describe(
     request: DescribeRulesRequest,
 ) -> Result<DescribeRulesResponse, ApiError> {
     let state = api.read().await?;
-    let weights = Weights::from_state(&state);
+    let weights = super::listener::described_weights(api, &state);
     if !request.rule_arns.is_empty() {
         within(request.rule_arns.len(), 100, "ruleArns")?;
         let one = |arn: &String| {

@@ -58,6 +58,7 @@ pub(super) async fn create(
                 return Err(Rejection::validation(format!(
                     "targetType '{other}' is not supported; use ip or instance"
                 ))
+                .unsupported()
                 .into());
             }
             given => given,
