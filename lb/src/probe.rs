@@ -1,21 +1,22 @@
 //! Runs periodic health checks against one target.
 //!
 //! Each probe uses a new, short-lived connection, to verify that the target still accepts connections. It usually needs
-//! one read, which keeps a thousand targets cheap.
+//! one read, which keeps a thousand targets cheap. Over HTTP/1.1 it reads only the status line, because a health
+//! endpoint may be a shell script that prints nothing else, which hyper rejects. `http2` uses hyper.
 
-mod request;
+mod http2;
 
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout, timeout_at};
 use tracing::debug;
 
-use self::request::Duplex;
+use self::http2::Duplex;
 use crate::counts::Counts;
 use crate::health::{HealthCheck, Outcome, ProbeKind};
 use crate::protocol::{Protocol, Transport};
@@ -165,9 +166,65 @@ async fn ask_over(
     let host = check.host.clone().unwrap_or_else(|| address.to_string());
     let code = match check.question {
         ProbeKind::Connection => return Ok(Answer::Connection),
-        ProbeKind::Http1 => request::get_http1(stream, &host, path).await?,
-        ProbeKind::Http2 => request::get_http2(stream, &format!("{scheme}://{host}{path}")).await?,
-        ProbeKind::Grpc => request::call(stream, &format!("{scheme}://{host}{path}")).await?,
+        ProbeKind::Http1 => http1(stream, &host, path).await?,
+        ProbeKind::Http2 => http2::get(stream, &format!("{scheme}://{host}{path}")).await?,
+        ProbeKind::Grpc => http2::call(stream, &format!("{scheme}://{host}{path}")).await?,
     };
     Ok(code.map_or(Answer::Nothing, Answer::Code))
+}
+
+async fn http1<S>(mut stream: S, host: &str, path: &str) -> io::Result<Option<u16>>
+where
+    S: AsyncRead + AsyncWrite + Unpin,
+{
+    let request = format!(
+        "GET {path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: {USER_AGENT}\r\n\
+         Accept: */*\r\nConnection: close\r\n\r\n"
+    );
+    stream.write_all(request.as_bytes()).await?;
+    stream.flush().await?;
+    let mut head = [0; 1024];
+    let mut length = 0;
+    while length < head.len() && !head[..length].contains(&b'\n') {
+        match stream.read(&mut head[length..]).await? {
+            0 => break,
+            read => length += read,
+        }
+    }
+    // The response has already been read, so ignore shutdown errors.
+    drop(stream.shutdown().await);
+    Ok(status_code(&head[..length]))
+}
+
+/// Returns the code of a status line (RFC 9112 4), or `None` if this is not one.
+fn status_code(line: &[u8]) -> Option<u16> {
+    let rest = line.strip_prefix(b"HTTP/1.")?;
+    let [b'0'..=b'9', b' ', code @ ..] = rest else {
+        return None;
+    };
+    let digits = code.get(..3)?;
+    if code.get(3).is_none_or(u8::is_ascii_digit) {
+        return None;
+    }
+    str::from_utf8(digits).ok()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_status_line_has_a_code() {
+        assert_eq!(status_code(b"HTTP/1.1 200 OK\r\n"), Some(200));
+        assert_eq!(status_code(b"HTTP/1.0 404\r\n"), Some(404));
+        for line in [
+            "SSH-2.0-OpenSSH\r\n",
+            "HTTP/2 200 OK",
+            "HTTP/1.1 2000 OK",
+            "HTTP/1.1 20",
+            "",
+        ] {
+            assert_eq!(status_code(line.as_bytes()), None, "{line}");
+        }
+    }
 }

@@ -27,8 +27,6 @@ pub(crate) use stream::Stream;
 
 /// The maximum size of a response head.
 const MAX_HEAD_BYTES: u32 = 64 * 1024;
-/// The maximum number of headers in an HTTP/1.1 response.
-pub(crate) const MAX_RESPONSE_HEADERS: usize = 2048;
 
 /// A connection to a target, or a stream slot on one.
 #[derive(Debug)]

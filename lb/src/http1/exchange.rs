@@ -13,6 +13,7 @@ use http::header::CONNECTION;
 use http::{HeaderValue, Request, Response, Version};
 use http_body::{Body, Frame, SizeHint};
 use hyper::body::Incoming;
+use hyper::ext::ReasonPhrase;
 use parking_lot::Mutex;
 use tracing::debug;
 
@@ -66,7 +67,8 @@ impl Exchange {
 
         let (head, body) = request.into_parts();
         let version = head.version;
-        let body = Http1Upload::new(body, &responder.progress).map(RequestBody::Http1);
+        let body =
+            Http1Upload::new(body, &head.headers, &responder.progress).map(RequestBody::Http1);
         let Reply {
             mut head,
             body,
@@ -84,6 +86,11 @@ impl Exchange {
         state.body = Some(body);
         state.is_written = false;
 
+        if head.status.canonical_reason().is_none() {
+            // hyper would write "<none>".
+            head.extensions
+                .get_or_insert(ReasonPhrase::from_static(b""));
+        }
         // hyper grants an HTTP/1.0 client's `keep-alive` only if the response is marked as HTTP/1.1.
         head.version = Version::HTTP_11;
         if matches!(state.outcome, Some(Outcome::Dismissed)) {

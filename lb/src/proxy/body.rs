@@ -11,7 +11,6 @@ use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE, LOCATION, RETRY_AFTER, SERVER};
 use http::{HeaderValue, Response, StatusCode, response};
 use http_body::{Body, Frame, SizeHint};
-use hyper::ext::ReasonPhrase;
 
 use super::record::Record;
 use super::tunnel::Tunnel;
@@ -150,11 +149,7 @@ pub(super) fn own(mut response: Response<Bytes>, is_last: bool, mut record: Reco
     } else {
         Source::Own(std::mem::take(response.body_mut()))
     };
-    let (mut head, _text) = response.into_parts();
-    if status.canonical_reason().is_none() {
-        // hyper would write "<none>".
-        head.extensions.insert(ReasonPhrase::from_static(b""));
-    }
+    let (head, _text) = response.into_parts();
     Reply {
         is_last,
         ..reply(head, source, record)

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 
 use bytes::Bytes;
+use http::HeaderMap;
+use http::header::EXPECT;
 use http_body::{Body as _, Frame};
 use hyper::body::Incoming;
 
@@ -13,49 +15,68 @@ use crate::progress::Progress;
 #[derive(Debug)]
 pub(crate) struct Http1Upload {
     incoming: Incoming,
-    /// `None` once the body is complete, because the connection may then serve another request.
-    progress: Option<Arc<Progress>>,
+    /// The data that arrived with the head.
+    first: Option<hyper::Result<Frame<Bytes>>>,
+    /// hyper has delivered the whole body, so the connection may serve another request.
+    is_read: bool,
+    progress: Arc<Progress>,
 }
 
 impl Http1Upload {
     /// Returns `None` if the request has no body.
-    pub(crate) fn new(incoming: Incoming, progress: &Arc<Progress>) -> Option<Self> {
+    pub(crate) fn new(
+        incoming: Incoming,
+        headers: &HeaderMap,
+        progress: &Arc<Progress>,
+    ) -> Option<Self> {
         if incoming.is_end_stream() {
             return None;
         }
         progress.begin_upload();
-        Some(Self {
+        let mut upload = Self {
             incoming,
-            progress: Some(Arc::clone(progress)),
-        })
+            first: None,
+            is_read: false,
+            progress: Arc::clone(progress),
+        };
+
+        // If the whole body is here, the connection can watch for the client's departure, and survives a rejection.
+        if !headers.contains_key(EXPECT)
+            && let Poll::Ready(first) =
+                upload.poll_incoming(&mut Context::from_waker(Waker::noop()))
+        {
+            upload.first = first;
+        }
+        Some(upload)
+    }
+
+    fn poll_incoming(&mut self, cx: &mut Context<'_>) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
+        if self.is_read {
+            return Poll::Ready(None);
+        }
+        let frame = ready!(Pin::new(&mut self.incoming).poll_frame(cx)?);
+        self.is_read =
+            frame.as_ref().is_none_or(Frame::is_trailers) || self.incoming.is_end_stream();
+        if self.is_read {
+            self.progress.end_upload();
+        }
+        Poll::Ready(frame.map(Ok))
     }
 
     pub(super) fn poll_frame(
         &mut self,
         cx: &mut Context<'_>,
     ) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
-        let Some(progress) = &self.progress else {
-            return Poll::Ready(None);
+        let frame = match self.first.take() {
+            Some(first) => Some(first?),
+            None => ready!(self.poll_incoming(cx)?),
         };
-        let frame = ready!(Pin::new(&mut self.incoming).poll_frame(cx)?);
-
         let data = frame.as_ref().and_then(Frame::data_ref);
-        progress.add_received(data.map_or(0, Bytes::len));
-        if data.is_none() || self.incoming.is_end_stream() {
-            progress.end_upload();
-            self.progress = None;
-        }
+        self.progress.add_received(data.map_or(0, Bytes::len));
         Poll::Ready(frame.map(Ok))
     }
 
     pub(super) fn is_complete(&self) -> bool {
-        self.progress.is_none()
-    }
-}
-
-impl Drop for Http1Upload {
-    /// Discards the data that hyper has already read. If that is the whole body, the connection can stay open.
-    fn drop(&mut self) {
-        let _discarded = self.poll_frame(&mut Context::from_waker(Waker::noop()));
+        self.is_read && self.first.is_none()
     }
 }

@@ -20,12 +20,12 @@ use hyper::client::conn::http1::{Builder, Connection, Parts, SendRequest};
 use hyper_util::rt::TokioIo;
 
 use super::replay::OutgoingBody;
-use super::{
-    AnswerError, MAX_HEAD_BYTES, MAX_RESPONSE_HEADERS, Reach, SendFailure, Stream, TargetRequest,
-};
+use super::{AnswerError, MAX_HEAD_BYTES, Reach, SendFailure, Stream, TargetRequest};
 use crate::hop;
 use link::{Link, LinkedStream};
 
+/// The maximum number of headers in a response.
+const MAX_HEADERS: usize = 2048;
 /// The size of hyper's buffers for large bodies. Smaller ones need more system calls.
 const MAX_BUFFER_BYTES: usize = 128 * 1024;
 
@@ -49,7 +49,7 @@ impl Http1Connection {
             // RFC 9112 5.1: whitespace before a colon is stripped from responses, but is an error in requests.
             .allow_spaces_after_header_name_in_responses(true)
             .preserve_header_case(true)
-            .max_headers(MAX_RESPONSE_HEADERS)
+            .max_headers(MAX_HEADERS)
             .max_header_size(MAX_HEAD_BYTES as usize)
             .max_buf_size(MAX_BUFFER_BYTES)
             .handshake(stream)
@@ -72,7 +72,7 @@ impl Http1Connection {
     /// according to the runtime.
     pub(super) fn is_idle(&mut self) -> bool {
         self.advance();
-        self.running.is_some() && self.requests.is_ready()
+        self.running.is_some() && self.requests.is_ready() && self.link.is_flushed()
     }
 
     /// Like [`Self::is_idle`], but asks the kernel.

@@ -145,7 +145,11 @@ impl ReplayBuffer {
             self.taken = None;
         }
         if let Some(taken) = &mut self.taken {
-            taken.push(part.clone());
+            taken.push(match part {
+                // A slice would keep hyper's whole read buffer alive.
+                Part::Data(data) => Part::Data(Bytes::copy_from_slice(data)),
+                Part::Trailers(_) => part.clone(),
+            });
         }
     }
 }

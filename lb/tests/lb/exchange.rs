@@ -95,3 +95,18 @@ async fn a_malformed_response_counts_as_a_target_failure() {
     assert_eq!(lb.connect().await.get("/").await.status, 502);
     lb.until_counts([0, 0, 1, 0]).await;
 }
+
+#[tokio::test]
+async fn a_target_may_respond_without_waiting_for_the_request() {
+    let backend = Backend::raw(|mut stream, _number| async move {
+        let response = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\nok";
+        stream.write_all(response.as_bytes()).await.unwrap();
+        request(&mut stream).await;
+    })
+    .await;
+    let lb = Lb::start(&[target("b", backend.address)]).await;
+    for _ in 0..20 {
+        assert_eq!(lb.connect().await.get("/").await.text(), "ok");
+    }
+    assert_eq!(backend.connections(), 20);
+}

@@ -5,9 +5,9 @@
 //!
 //! - No `Via` header is sent to targets (9110 7.6.3), because some would disable compression. ALB omits it too.
 //! - Higher minor versions (9110 2.5) and empty elements in a list of codings (9110 5.6.1) are rejected.
-//! - Only the first 16 interim responses are forwarded (9110 15.2; see `interim.rs`). 100 is never forwarded, because
-//!   the load balancer sends it itself (9110 10.1.1).
-//! - hyper forwards no interim responses from HTTP/2 targets.
+//! - An HTTP/1.1 client gets no interim responses (9110 15.2; see `interim.rs`), except the load balancer's own 100
+//!   (9110 10.1.1), and that only if `100-continue` is its last expectation, on a line of its own.
+//! - `OPTIONS http://a` is forwarded as `OPTIONS /`, not `OPTIONS *` (9112 3.2.4).
 
 mod answers;
 mod bodies;

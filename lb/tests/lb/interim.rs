@@ -1,4 +1,4 @@
-//! Interim (1xx) responses from targets are forwarded immediately (RFC 9110 15.2).
+//! Interim (1xx) responses from targets are forwarded immediately to HTTP/2 clients (RFC 9110 15.2).
 
 use tokio::io::AsyncWriteExt;
 use tokio::sync::watch;
@@ -27,18 +27,14 @@ async fn hinting(interim: String) -> (Backend, watch::Sender<bool>) {
 }
 
 #[tokio::test]
-async fn an_interim_answer_comes_before_the_final_one_and_is_not_taken_for_it() {
+async fn an_http_1_client_gets_only_the_final_response() {
     let (backend, release) = hinting(HINTS.to_owned()).await;
+    release.send_replace(true);
     let lb = Lb::start(&[target("b", backend.address)]).await;
     let mut connection = lb.connect().await;
     for _ in 0..2 {
-        release.send_replace(false);
-        connection.send("GET / HTTP/1.1\r\nHost: lb\r\n\r\n").await;
-        let hints = connection.head().await.unwrap();
-        assert_eq!(hints.status, 103);
-        assert_eq!(hints.headers, [("Link".to_owned(), "a".to_owned())]);
-        release.send_replace(true);
-        assert_eq!(connection.answer().await.text(), "ok");
+        let answer = connection.get("/").await;
+        assert_eq!((answer.status, answer.text()), (200, "ok"));
     }
     assert_eq!(backend.connections(), 1);
 }
@@ -60,15 +56,20 @@ async fn an_interim_answer_comes_before_the_final_one_over_http_2_too() {
 }
 
 #[tokio::test]
-async fn interim_responses_are_forwarded_up_to_a_limit() {
+async fn at_most_16_interim_responses_are_forwarded() {
     let interim = format!("HTTP/1.1 100 Continue\r\n\r\n{}", HINTS.repeat(100));
     let (backend, release) = hinting(interim).await;
     release.send_replace(true);
     let lb = Lb::start(&[target("b", backend.address)]).await;
-    let mut connection = lb.connect().await;
-    connection.send("GET / HTTP/1.1\r\nHost: lb\r\n\r\n").await;
+    let mut connection = Frames::open(lb.address).await;
+    connection.send(get(1).bytes()).await;
     let mut hints = 0;
-    while connection.head().await.unwrap().status == 103 {
+    while !connection
+        .next_of(&[HEADERS], "a response")
+        .await
+        .payload
+        .starts_with(OK)
+    {
         hints += 1;
     }
     assert_eq!(hints, 16);

@@ -133,7 +133,7 @@ async fn every_head_of_a_connection_is_looked_at() {
         connection.send(first).await;
         assert_eq!(connection.answer().await.status, 200, "{first:?}");
         connection
-            .send("GET / HTTP/1.1\r\nHost: a\nX: y\r\n\r\n")
+            .send("GET / HTTP/1.1\r\nHost: a\r\n X: y\r\n\r\n")
             .await;
         assert_eq!(connection.answer().await.status, 400, "after {first:?}");
         connection.closed().await;

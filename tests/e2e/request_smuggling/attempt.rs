@@ -9,7 +9,7 @@ pub(crate) enum Outcome {
     BrokenOff,
     /// The client disconnects mid-request, so the target sees it aborted.
     CutShort,
-    /// The request is unusual but unambiguous.
+    /// The request is unusual, and reaches the target in a form that only one reading fits.
     Accepted,
 }
 

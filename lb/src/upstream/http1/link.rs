@@ -21,6 +21,7 @@ pub(super) struct Link {
     /// The next read must ask the kernel, even if the runtime knows of no data.
     must_check: AtomicBool,
     has_sent: AtomicBool,
+    is_flushed: AtomicBool,
     received: AtomicUsize,
 }
 
@@ -78,6 +79,11 @@ impl Link {
         self.has_sent.load(Relaxed)
     }
 
+    /// Returns whether the kernel has everything that hyper has written.
+    pub(super) fn is_flushed(&self) -> bool {
+        self.is_flushed.load(Relaxed)
+    }
+
     /// Returns the number of bytes read since the current request began.
     pub(super) fn received(&self) -> usize {
         self.received.load(Relaxed)
@@ -89,11 +95,18 @@ impl Link {
 pub(super) struct LinkedStream {
     stream: Stream,
     link: Arc<Link>,
+    /// Nothing has been written yet. Reads wait until then: some simple servers respond without waiting for the request,
+    /// and hyper rejects a response that precedes it.
+    is_new: bool,
 }
 
 impl LinkedStream {
     pub(super) fn new(stream: Stream, link: Arc<Link>) -> Self {
-        Self { stream, link }
+        Self {
+            stream,
+            link,
+            is_new: true,
+        }
     }
 
     pub(super) fn into_inner(self) -> Stream {
@@ -116,6 +129,10 @@ impl AsyncRead for LinkedStream {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        if self.is_new {
+            return Poll::Pending;
+        }
+
         let before = buffer.filled().len();
         let polled = Pin::new(&mut self.stream).poll_read(cx, buffer);
         let link = &self.link;
@@ -147,6 +164,11 @@ impl AsyncWrite for LinkedStream {
         cx: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        if std::mem::take(&mut self.is_new) {
+            cx.waker().wake_by_ref();
+        }
+
+        self.link.is_flushed.store(false, Relaxed);
         let written = ready!(Pin::new(&mut self.stream).poll_write_vectored(cx, slices));
         if written.is_ok() || !self.stream.is_all_or_nothing(slices) {
             self.link.has_sent.store(true, Relaxed);
@@ -160,6 +182,9 @@ impl AsyncWrite for LinkedStream {
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let polled = Pin::new(&mut self.stream).poll_flush(cx);
+        self.link
+            .is_flushed
+            .store(matches!(polled, Poll::Ready(Ok(()))), Relaxed);
         self.defer_error(polled)
     }
 

@@ -41,7 +41,9 @@ const BAD_GATEWAY: &str = "HTTP/1.1 502 Bad Gateway\r\ncontent-type: text/plain\
 impl Asked {
     pub(super) fn request(self, number: usize) -> String {
         match self {
-            Get => format!("GET /{number} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n"),
+            Get => format!(
+                "GET /{number} HTTP/1.1\r\nHost: a\r\nTE: trailers\r\nConnection: close\r\n\r\n"
+            ),
             Head => format!("HEAD /{number} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n"),
             Old => format!("GET /{number} HTTP/1.0\r\n\r\n"),
             OldThatStays => format!("GET /{number} HTTP/1.0\r\nConnection: keep-alive\r\n\r\n"),
@@ -83,8 +85,8 @@ pub(super) fn answers() -> Vec<Case> {
         case(name, Get, answer, BadGateway)
     });
     let chunks = CHUNKS.map(|(name, body, gets)| {
-        let head = "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n";
-        let answer = format!("{head}Connection: Private\r\n\r\n{body}");
+        let head = "HTTP/1.1 200 OK\r\ntrailer: x, content-length, keep-alive\r\ntransfer-encoding: chunked\r\n";
+        let answer = format!("{head}\r\n{body}");
         case(name, Get, answer, gets.behind(&format!("{head}\r\n")))
     });
     let whole = OTHERS.iter().chain(&BODILESS).chain(&OF_OLDER);
@@ -284,7 +286,7 @@ const CHUNKS: [(&str, &str, Gets); 20] = [
         This("0\r\n\r\n"),
     ),
     (
-        "9110 7.6.1: trailers that Connection names",
+        "9110 6.6.2: trailers that were not announced",
         "0\r\nPrivate: 1\r\nX: 1\r\n\r\n",
         This("0\r\nx: 1\r\n\r\n"),
     ),

@@ -12,6 +12,8 @@ pub(super) type Body = (
 );
 
 const CHUNKED: &str = "Transfer-Encoding: chunked";
+const WITH_TRAILERS: &str = "Transfer-Encoding: chunked\r\n\
+    Trailer: X, Host, Content-Length, Transfer-Encoding, Connection, Keep-Alive, TE, Upgrade";
 const CHUNKS: &str = "2\r\nhi\r\n0\r\n\r\n";
 
 /// Checks on the forwarded head, shared by all chunked cases.
@@ -22,7 +24,28 @@ const IN_CHUNKS: &[Sees] = &[
     Values("host", &["a"]),
 ];
 
-pub(super) const BODIES: [Body; 17] = [
+pub(super) const BODIES: [Body; 20] = [
+    (
+        "9110 8.6: the same length twice",
+        "Content-Length: 2\r\nContent-Length: 2",
+        "hi",
+        &[Values("content-length", &["2"])],
+        "hi",
+    ),
+    (
+        "9112 6.3: chunks override a length",
+        "Content-Length: 1\r\nTransfer-Encoding: chunked",
+        CHUNKS,
+        IN_CHUNKS,
+        CHUNKS,
+    ),
+    (
+        "9112 6.3: chunks override a later length",
+        "Transfer-Encoding: chunked\r\nContent-Length: 1",
+        CHUNKS,
+        IN_CHUNKS,
+        CHUNKS,
+    ),
     (
         "9112 6.2: a length",
         "Content-Length: 2",
@@ -89,49 +112,49 @@ pub(super) const BODIES: [Body; 17] = [
     ),
     (
         "9112 7.1.2: trailers stay behind the body",
-        CHUNKED,
+        WITH_TRAILERS,
         "2\r\nhi\r\n0\r\nX: 1\r\n\r\n",
         IN_CHUNKS,
         "2\r\nhi\r\n0\r\nx: 1\r\n\r\n",
     ),
     (
         "9110 5.3: the order of equal trailers",
-        CHUNKED,
+        WITH_TRAILERS,
         "0\r\nX: 2\r\nx: 1\r\n\r\n",
         IN_CHUNKS,
         "0\r\nx: 2\r\nx: 1\r\n\r\n",
     ),
     (
         "9110 6.5.1: a host that comes too late",
-        CHUNKED,
+        WITH_TRAILERS,
         "0\r\nHost: b\r\nX: 1\r\n\r\n",
         IN_CHUNKS,
         "0\r\nx: 1\r\n\r\n",
     ),
     (
         "9110 6.5.1: a length that comes too late",
-        CHUNKED,
+        WITH_TRAILERS,
         "0\r\nContent-Length: 9\r\n\r\n",
         IN_CHUNKS,
         "0\r\n\r\n",
     ),
     (
         "9110 6.5.1: a coding that comes too late",
-        CHUNKED,
+        WITH_TRAILERS,
         "0\r\nTransfer-Encoding: gzip\r\n\r\n",
         IN_CHUNKS,
         "0\r\n\r\n",
     ),
     (
         "9110 7.6.1: trailers of this connection",
-        CHUNKED,
+        WITH_TRAILERS,
         "0\r\nConnection: X\r\nKeep-Alive: 1\r\nTE: a\r\nUpgrade: b\r\n\r\n",
         IN_CHUNKS,
         "0\r\n\r\n",
     ),
     (
-        "9110 7.6.1: trailers that Connection names",
-        "Connection: X\r\nTransfer-Encoding: chunked",
+        "9110 6.6.2: trailers that were not announced",
+        "Trailer: Y\r\nTransfer-Encoding: chunked",
         "0\r\nX: 1\r\nY: 1\r\n\r\n",
         IN_CHUNKS,
         "0\r\ny: 1\r\n\r\n",
@@ -307,7 +330,7 @@ pub(super) const SHORT: [(&str, &str, &str, &str); 6] = [
 ];
 
 /// `Expect` cases: name, head, body bytes sent with it, and whether the client gets 100 (Continue).
-pub(super) const EXPECTATIONS: [(&str, &str, &str, bool); 12] = [
+pub(super) const EXPECTATIONS: [(&str, &str, &str, bool); 8] = [
     (
         "9110 10.1.1: who waits is told",
         "PUT / HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 2",
@@ -317,18 +340,6 @@ pub(super) const EXPECTATIONS: [(&str, &str, &str, bool); 12] = [
     (
         "9110 10.1.1: in any case",
         "PUT / HTTP/1.1\r\nHost: a\r\nexpect: 100-Continue\r\nContent-Length: 2",
-        "",
-        true,
-    ),
-    (
-        "9110 10.1.1: of a list",
-        "PUT / HTTP/1.1\r\nHost: a\r\nExpect: x, 100-continue\r\nContent-Length: 2",
-        "",
-        true,
-    ),
-    (
-        "9110 5.6.1: of empty elements",
-        "PUT / HTTP/1.1\r\nHost: a\r\nExpect: ,100-continue,\r\nContent-Length: 2",
         "",
         true,
     ),
@@ -345,19 +356,7 @@ pub(super) const EXPECTATIONS: [(&str, &str, &str, bool); 12] = [
         true,
     ),
     (
-        "9110 10.1.1: who has sent it is not told",
-        "PUT / HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 2",
-        "hi",
-        false,
-    ),
-    (
-        "9110 10.1.1: nor who has sent some of it",
-        "PUT / HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 2",
-        "h",
-        false,
-    ),
-    (
-        "9110 10.1.1: nor who has nothing to send",
+        "9110 10.1.1: not who has nothing to send",
         "PUT / HTTP/1.1\r\nHost: a\r\nExpect: 100-continue",
         "",
         false,

@@ -4,7 +4,12 @@
 ///
 /// The target echoes each request's method, path and body. `REFUSED` is appended to each sequence, so a connection that
 /// stays open ends with a 400.
-pub(super) const SEQUENCES: [(&str, &str, &[&str]); 19] = [
+pub(super) const SEQUENCES: [(&str, &str, &[&str]); 20] = [
+    (
+        "9112 6.1: it ends after a request with a length and chunks",
+        "POST /1 HTTP/1.1\r\nHost: a\r\nContent-Length: 40\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\nGET /2 HTTP/1.1\r\nHost: a\r\n\r\n",
+        &["200 POST /1 "],
+    ),
     (
         "9112 9.3: it stays",
         "GET /1 HTTP/1.1\r\nHost: a\r\n\r\n",

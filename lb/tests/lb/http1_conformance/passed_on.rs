@@ -58,6 +58,11 @@ pub(super) const LINES: [(&str, &str, &str); 19] = [
         "GET /%zz% HTTP/1.1",
     ),
     (
+        "9112 3.2: a fragment is dropped, as it is for the rules",
+        "GET /a#/../b HTTP/1.1",
+        "GET /a HTTP/1.1",
+    ),
+    (
         "9110 7.7: an empty query",
         "GET /? HTTP/1.1",
         "GET /? HTTP/1.1",
@@ -90,11 +95,6 @@ pub(super) const LINES: [(&str, &str, &str); 19] = [
     (
         "9112 3.2.4: OPTIONS of the server",
         "OPTIONS * HTTP/1.1",
-        "OPTIONS * HTTP/1.1",
-    ),
-    (
-        "9112 3.2.4: OPTIONS of a URI without a path",
-        "OPTIONS http://a HTTP/1.1",
         "OPTIONS * HTTP/1.1",
     ),
     (
@@ -301,7 +301,12 @@ pub(super) const FIELDS: [PassedOn; 39] = [
 ];
 
 /// Complete requests that do not fit the other tables.
-pub(super) const OTHERS: [PassedOn; 11] = [
+pub(super) const OTHERS: [PassedOn; 12] = [
+    (
+        "9112 2.2: lines that end in LF alone get CRLF",
+        "GET / HTTP/1.1\nHost: a\nX: 1\n\n",
+        &[Line("GET / HTTP/1.1"), Line("host: a"), Line("x: 1")],
+    ),
     (
         "9112 3.2.2: a URI's host counts",
         "GET http://b:81/ HTTP/1.1\r\nHost: a\r\n\r\n",

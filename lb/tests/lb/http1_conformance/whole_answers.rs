@@ -231,7 +231,7 @@ pub(super) const BODILESS: [Answer; 12] = [
     (
         "9110 9.3.2: nor has our own answer",
         Head,
-        "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\n",
+        "HTTP/1.1 200 OK\r\nno colon\r\n\r\n",
         This(
             "HTTP/1.1 502 Bad Gateway\r\ncontent-type: text/plain\r\nserver: roadstead\r\ncontent-length: 16\r\n\r\n",
         ),

@@ -1,18 +1,15 @@
-//! The request of a probe: a GET over HTTP/1.1 or HTTP/2, or a gRPC call.
+//! A probe over HTTP/2: a request, or a gRPC call.
 
 use std::io;
 
 use bytes::Bytes;
-use http::header::{ACCEPT, CONNECTION, CONTENT_TYPE, HOST, HeaderMap, TE, USER_AGENT};
+use http::header::{CONTENT_TYPE, HeaderMap, TE, USER_AGENT};
 use http::{Method, Request, Response};
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::Incoming;
-use hyper::client::conn::http1;
 use hyper::client::conn::http2::handshake;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::io::{AsyncRead, AsyncWrite};
-
-use crate::upstream::MAX_RESPONSE_HEADERS;
 
 const STATUS: &str = "grpc-status";
 /// An empty, uncompressed gRPC message.
@@ -25,34 +22,7 @@ pub(super) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
 impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Duplex for S {}
 
 /// Sends a GET and returns the status code.
-pub(super) async fn get_http1(
-    stream: impl Duplex,
-    host: &str,
-    path: &str,
-) -> io::Result<Option<u16>> {
-    let request = Request::get(path)
-        .header(HOST, host)
-        .header(USER_AGENT, super::USER_AGENT)
-        .header(ACCEPT, "*/*")
-        .header(CONNECTION, "close")
-        .body(Full::<Bytes>::default())
-        .map_err(io::Error::other)?;
-    // Only the status matters, so the headers need not be valid.
-    let (mut requests, connection) = http1::Builder::new()
-        .title_case_headers(true)
-        .ignore_invalid_headers_in_responses(true)
-        .max_headers(MAX_RESPONSE_HEADERS)
-        .handshake(TokioIo::new(stream))
-        .await
-        .map_err(io::Error::other)?;
-    // The request fails with the same error.
-    tokio::spawn(async move { drop(connection.await) });
-    let response = requests.send_request(request).await;
-    Ok(Some(response.map_err(io::Error::other)?.status().as_u16()))
-}
-
-/// Sends a GET and returns the status code.
-pub(super) async fn get_http2(stream: impl Duplex, url: &str) -> io::Result<Option<u16>> {
+pub(super) async fn get(stream: impl Duplex, url: &str) -> io::Result<Option<u16>> {
     let request = Request::get(url);
     let request = request.header(USER_AGENT, super::USER_AGENT);
     let request = request.body(Full::default()).map_err(io::Error::other)?;
