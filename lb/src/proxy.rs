@@ -136,11 +136,11 @@ async fn forward(
     headers::to_origin_form(&mut head);
     headers::join_cookies(&mut head);
     let responder = record.responder().clone();
-    let (kind, asked) = (
+    let (kind, attributes) = (
         Kind::from_request(&head),
-        headers::asked(&head, responder.client.address),
+        headers::attributes(&head, responder.client.address),
     );
-    let mut search = Search::new(&responder, asked, kind, begun);
+    let mut search = Search::new(&responder, attributes, kind, begun);
     let (filtered_head, application_head) = (OnceLock::new(), OnceLock::new());
     let mut attempts = Attempts::new(&responder, &head, body, kind);
     loop {

@@ -97,11 +97,15 @@ pub(crate) struct Ambiguous;
 /// Fails when it depends on how a server reads the path.
 pub(crate) fn route<'a, G>(
     rules: &'a [Rule<G>],
-    asked: &RequestAttributes<'_>,
+    request: &RequestAttributes<'_>,
 ) -> Result<Option<&'a Rule<G>>, Ambiguous> {
-    match &asked.readings {
-        None => Ok(first(rules, asked, Reading::Strict(asked.path.as_bytes()))),
-        Some(readings) => of_both(rules, asked, readings),
+    match &request.readings {
+        None => Ok(first(
+            rules,
+            request,
+            Reading::Strict(request.path.as_bytes()),
+        )),
+        Some(readings) => of_both(rules, request, readings),
     }
 }
 
@@ -109,17 +113,17 @@ pub(crate) fn route<'a, G>(
 #[cold]
 fn of_both<'a, G>(
     rules: &'a [Rule<G>],
-    asked: &RequestAttributes<'_>,
+    request: &RequestAttributes<'_>,
     readings: &Readings,
 ) -> Result<Option<&'a Rule<G>>, Ambiguous> {
     if readings.are_more {
         return Err(Ambiguous);
     }
-    let rule = first(rules, asked, Reading::Strict(&readings.strict));
+    let rule = first(rules, request, Reading::Strict(&readings.strict));
     let Some(lenient) = &readings.lenient else {
         return Ok(rule);
     };
-    let other = first(rules, asked, Reading::Lenient(lenient));
+    let other = first(rules, request, Reading::Lenient(lenient));
     let is_same = rule.map(std::ptr::from_ref) == other.map(std::ptr::from_ref);
     if is_same { Ok(rule) } else { Err(Ambiguous) }
 }
@@ -127,14 +131,14 @@ fn of_both<'a, G>(
 #[inline]
 fn first<'a, G>(
     rules: &'a [Rule<G>],
-    asked: &RequestAttributes<'_>,
+    request: &RequestAttributes<'_>,
     path: Reading<'_>,
 ) -> Option<&'a Rule<G>> {
     // Cache the last missing header. Rules for the same header are usually adjacent, and most requests lack it.
     let mut absent = None;
     rules.iter().find(|rule| {
         let mut conditions = rule.conditions.iter();
-        conditions.all(|condition| condition.holds(asked, path, &mut absent))
+        conditions.all(|condition| condition.holds(request, path, &mut absent))
     })
 }
 

@@ -234,9 +234,9 @@ fn open_log(
 }
 
 /// Reopens the access log on each notification.
-async fn keep_reopening(log: Option<AccessLog>, asked: Arc<Notify>) {
+async fn keep_reopening(log: Option<AccessLog>, signal: Arc<Notify>) {
     loop {
-        asked.notified().await;
+        signal.notified().await;
         if let Some(log) = log.clone() {
             // It blocks while the queue is full.
             tokio::task::spawn_blocking(move || log.reopen());

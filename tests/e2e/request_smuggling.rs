@@ -66,8 +66,8 @@ async fn ask(port: u16, path: &str) -> anyhow::Result<()> {
 /// Sends enough requests to use every pooled connection that an attempt may have left behind.
 async fn ask_as_others(port: u16, path: &str, attempt: &str) -> anyhow::Result<()> {
     for other in 0..3 {
-        let asked = ask(port, &format!("{path}/{other}")).await;
-        asked.with_context(|| format!("after {attempt}"))?;
+        let response = ask(port, &format!("{path}/{other}")).await;
+        response.with_context(|| format!("after {attempt}"))?;
     }
     Ok(())
 }
@@ -160,7 +160,7 @@ async fn nothing_hides_from(name: &'static str) -> anyhow::Result<()> {
     // Some origins write their log with a delay.
     let whole_log = format!("{name} logs what it was asked");
     eventually(DEADLINE, &whole_log, async || {
-        let known = whole(origin.asked()?);
+        let known = whole(origin.requests()?);
         ensure!(
             known == expected,
             "{name} was asked for {} requests, {} were passed on; only it knows of {:?}, and not of {:?}",

@@ -47,7 +47,7 @@ pub(super) struct Output {
     lines: u64,
     lost: DroppedLines,
     /// When losses were last logged.
-    told: Option<Instant>,
+    warned_at: Option<Instant>,
     healthy: bool,
 }
 
@@ -69,7 +69,7 @@ impl Output {
             buffer: Vec::with_capacity(BUFFER),
             lines: 0,
             lost,
-            told: None,
+            warned_at: None,
         }
     }
 
@@ -132,7 +132,10 @@ impl Output {
             self.buffer.clear();
             self.lines = 0;
         }
-        if self.told.is_none_or(|told| told.elapsed() >= PAUSE) {
+        if self
+            .warned_at
+            .is_none_or(|warned_at| warned_at.elapsed() >= PAUSE)
+        {
             self.tell();
         }
     }
@@ -140,7 +143,7 @@ impl Output {
     fn tell(&mut self) {
         let lost = self.lost.take_unreported();
         if lost > 0 {
-            self.told = Some(Instant::now());
+            self.warned_at = Some(Instant::now());
             warn!(
                 lost,
                 "lines of the access log are lost: it cannot keep up, or cannot be written"

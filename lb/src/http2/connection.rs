@@ -116,7 +116,7 @@ where
 struct KeepAlivePinger {
     pings: PingPong,
     timer: Pin<Box<Sleep>>,
-    is_asked: bool,
+    awaits_pong: bool,
     /// The total bytes received when the timer last fired.
     heard: u64,
 }
@@ -126,7 +126,7 @@ impl KeepAlivePinger {
         Self {
             pings,
             timer: Box::pin(sleep(PING_INTERVAL)),
-            is_asked: false,
+            awaits_pong: false,
             heard: 0,
         }
     }
@@ -135,20 +135,20 @@ impl KeepAlivePinger {
     /// pong may be queued behind other data.
     fn poll(&mut self, heard: u64, cx: &mut Context<'_>) -> Poll<()> {
         loop {
-            if self.is_asked && self.pings.poll_pong(cx).is_ready() {
-                self.is_asked = false;
+            if self.awaits_pong && self.pings.poll_pong(cx).is_ready() {
+                self.awaits_pong = false;
                 self.again(PING_INTERVAL);
             }
             // Otherwise, a task that has used up its budget would not even register the timer.
             ready!(pin!(unconstrained(self.timer.as_mut())).poll(cx));
             let is_alive = std::mem::replace(&mut self.heard, heard) != heard;
-            if !is_alive && (self.is_asked || self.pings.send_ping(Ping::opaque()).is_err()) {
+            if !is_alive && (self.awaits_pong || self.pings.send_ping(Ping::opaque()).is_err()) {
                 // Report the timeout once and let the caller handle it.
                 self.again(PING_INTERVAL);
                 return Poll::Ready(());
             }
-            self.is_asked |= !is_alive;
-            self.again(if self.is_asked {
+            self.awaits_pong |= !is_alive;
+            self.again(if self.awaits_pong {
                 PING_TIMEOUT
             } else {
                 PING_INTERVAL

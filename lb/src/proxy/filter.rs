@@ -14,16 +14,16 @@ use crate::routing::{self, Filters, RequestAttributes, Rewrite, Rule};
 /// Returns the rule whose login a request completes. Its conditions need not match the callback's path.
 pub(super) fn rule_of_callback<'r, G>(
     rules: &'r [Rule<G>],
-    asked: &RequestAttributes<'_>,
+    request: &RequestAttributes<'_>,
 ) -> Option<&'r Rule<G>> {
-    if asked.path != CALLBACK_PATH {
+    if request.path != CALLBACK_PATH {
         return None;
     }
     rules.iter().find(|rule| {
         rule.filters
             .iter()
             .flat_map(|filters| &filters.login)
-            .any(|login| login.started(asked.query))
+            .any(|login| login.started(request.query))
     })
 }
 

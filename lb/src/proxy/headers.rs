@@ -110,7 +110,7 @@ pub(super) fn requested_host(head: &request::Parts) -> &str {
 }
 
 /// Returns the request attributes that rules match on. The request target must be in origin form.
-pub(super) fn asked(head: &request::Parts, source: IpAddr) -> RequestAttributes<'_> {
+pub(super) fn attributes(head: &request::Parts, source: IpAddr) -> RequestAttributes<'_> {
     RequestAttributes {
         method: head.method.as_str(),
         host: host(head),

@@ -47,7 +47,7 @@ enum Decision {
 /// The search for a target of one request.
 pub(super) struct Search<'a> {
     responder: &'a Responder,
-    asked: RequestAttributes<'a>,
+    request: RequestAttributes<'a>,
     kind: Kind,
     /// A random number, for choices between groups and between targets.
     draw: u32,
@@ -62,13 +62,13 @@ impl<'a> Search<'a> {
     /// Starts a search for a request that arrived at `begun`.
     pub(super) fn new(
         responder: &'a Responder,
-        asked: RequestAttributes<'a>,
+        request: RequestAttributes<'a>,
         kind: Kind,
         begun: Instant,
     ) -> Self {
         Self {
             responder,
-            asked,
+            request,
             kind,
             draw: rand::random(),
             turn: Turn::at(begun),
@@ -138,7 +138,7 @@ impl<'a> Search<'a> {
     /// Routes the request once and acquires a ticket, unless the rule responds directly or the request must wait.
     fn look(&mut self) -> Result<Decision, LocalResponse> {
         let client = &self.responder.client;
-        let (asked, tried, turn) = (&self.asked, &mut self.tried, &self.turn);
+        let (request, tried, turn) = (&self.request, &mut self.tried, &self.turn);
         let now = turn.now();
         let shared = &client.shared;
         let is_head_final = tried.attempts > 0 || self.passed_filters.is_some();
@@ -154,26 +154,26 @@ impl<'a> Search<'a> {
             if let Some(meter) = listener.meter.as_ref().filter(|_| !measured) {
                 let taken = meter.take(client.address, now);
                 taken
-                    .inspect_err(|_| elsewhere::note_rate_limit(client, asked.headers, now))
+                    .inspect_err(|_| elsewhere::note_rate_limit(client, request.headers, now))
                     .map_err(Refusal::TooManyRequests)?;
             }
             if let Some(block) = listener
                 .web_acl
                 .as_ref()
                 .filter(|_| !measured)
-                .and_then(|acl| acl.blocks(asked, now))
+                .and_then(|acl| acl.blocks(request, now))
             {
                 if block.is_rate_limit {
-                    elsewhere::note_rate_limit(client, asked.headers, now);
+                    elsewhere::note_rate_limit(client, request.headers, now);
                 }
                 return Err(Refusal::WebAcl(block.status).into());
             }
             measured = true;
-            let rule = routing::route(&listener.rules, asked);
+            let rule = routing::route(&listener.rules, request);
             let rule = rule.map_err(|_ambiguous| AMBIGUOUS_PATH)?;
             let rule = rule.ok_or(Refusal::NoTarget)?;
             if rule.filters != self.passed_filters {
-                let rule = filter::rule_of_callback(&listener.rules, asked).unwrap_or(rule);
+                let rule = filter::rule_of_callback(&listener.rules, request).unwrap_or(rule);
                 // If the head is final, a new table has changed the rule, and the request has passed the wrong filters.
                 let filters = rule
                     .filters
@@ -188,23 +188,23 @@ impl<'a> Search<'a> {
                     table: &table,
                 },
                 Action::Redirect(redirect) => {
-                    return Err(rule::redirect(redirect, asked, client, rule.priority));
+                    return Err(rule::redirect(redirect, request, client, rule.priority));
                 }
                 Action::Fixed(response) => return Err(rule::fixed(response, rule.priority)),
             };
             tried.rule = Some(rule.priority);
             let is_available = |target: &Arc<Target>| tried.can_use(target, now);
-            let mut group = stickiness::group(asked.headers, shares)
-                .or_else(|| stickiness::group_of_target(asked.headers, shares, is_available))
+            let mut group = stickiness::group(request.headers, shares)
+                .or_else(|| stickiness::group_of_target(request.headers, shares, is_available))
                 .or_else(|| {
                     let drawn = shares.choose(self.draw)?;
                     Some(drawn.rollout.as_ref().map_or(drawn, |rollout| {
-                        versions::steer_group(shares, drawn, rollout, asked)
+                        versions::steer_group(shares, drawn, rollout, request)
                     }))
                 })
                 .ok_or(Refusal::NoTarget)?;
             if group.remote || group.failover.is_some() {
-                let stays = elsewhere::must_stay(asked.headers);
+                let stays = elsewhere::must_stay(request.headers);
                 tried.may_leave = !stays;
                 if stays && group.remote {
                     group = elsewhere::own_group(shares, self.draw).ok_or(Refusal::NoTarget)?;
@@ -222,10 +222,10 @@ impl<'a> Search<'a> {
             let tried: &RetryState = tried;
             let seen = TargetView { group, tried, now };
             let enough = tried.is_exhausted();
-            let sticky = stickiness::target(asked.headers, group).filter(|index| {
+            let sticky = stickiness::target(request.headers, group).filter(|index| {
                 [Standing::Healthy, Standing::Far].contains(&seen.usual_standing(*index))
             });
-            versions::note_open_page(group, asked, client.worker, now);
+            versions::note_open_page(group, request, client.worker, now);
 
             // Rotated, so that the choice of the target does not depend on that of the group.
             let draw = self.draw.rotate_left(16);
@@ -234,7 +234,7 @@ impl<'a> Search<'a> {
                     shares,
                     group,
                     &seen,
-                    asked,
+                    request,
                     sticky,
                     (group.round(client.worker), draw),
                 )

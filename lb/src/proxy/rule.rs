@@ -11,11 +11,11 @@ use crate::routing::{FixedResponse, Redirect, RequestAttributes};
 
 pub(super) fn redirect(
     redirect: &Redirect,
-    asked: &RequestAttributes<'_>,
+    request: &RequestAttributes<'_>,
     client: &Client,
     priority: u32,
 ) -> LocalResponse {
-    let Some(location) = redirect.location(asked, client.scheme, client.listener.port) else {
+    let Some(location) = redirect.location(request, client.scheme, client.listener.port) else {
         return Refusal::BadRequest("its target cannot be redirected").into();
     };
     let mut response = Response::new(Bytes::new());

@@ -35,8 +35,8 @@ const MAX_HELLO: usize = 32 * 1024;
 const USUAL_HELLO: usize = 2048;
 
 /// Relays a connection until it closes. `told` indicates whether the rules need the server name.
-pub(crate) async fn serve(accepted: Accepted, mut stream: Socket, told: TcpMatchMode) {
-    let (name, read) = if told == TcpMatchMode::Name {
+pub(crate) async fn serve(accepted: Accepted, mut stream: Socket, mode: TcpMatchMode) {
+    let (name, read) = if mode == TcpMatchMode::Name {
         match accepted.in_time(server_name(&mut stream)).await {
             Ok(read) => read,
             Err(error) => {
@@ -135,7 +135,7 @@ async fn relay(
 async fn connect(responder: &Responder, server_name: &str) -> Option<(Stream, Ticket)> {
     let client = &responder.client;
     let headers = HeaderMap::new();
-    let asked = RequestAttributes {
+    let request = RequestAttributes {
         method: "",
         host: routing::without_root(server_name),
         path: "",
@@ -145,7 +145,7 @@ async fn connect(responder: &Responder, server_name: &str) -> Option<(Stream, Ti
         source: client.address,
     };
     let begun = responder.progress.begin();
-    let mut search = Search::new(responder, asked, Kind::Connection, begun);
+    let mut search = Search::new(responder, request, Kind::Connection, begun);
     loop {
         let mut ticket = match search.next().await {
             Ok(Step::Send(picked)) => picked.ticket,

@@ -87,7 +87,7 @@ proptest! {
         let (read, taken) = read_all(&header, b"GET");
         prop_assert_eq!(taken, header.len());
         // A header cannot name addresses of two families.
-        let told = (source.is_ipv4() == destination.is_ipv4()).then_some(source);
-        prop_assert_eq!(read, Ok(told));
+        let expected = (source.is_ipv4() == destination.is_ipv4()).then_some(source);
+        prop_assert_eq!(read, Ok(expected));
     }
 }

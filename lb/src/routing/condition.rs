@@ -37,43 +37,43 @@ impl Condition {
     /// Returns whether the condition matches under this path interpretation. `absent` caches the last missing header.
     pub(super) fn holds<'a>(
         &'a self,
-        asked: &RequestAttributes<'_>,
+        request: &RequestAttributes<'_>,
         path: Reading<'_>,
         absent: &mut Option<&'a HeaderName>,
     ) -> bool {
         match self {
-            Self::Host(patterns) => any(patterns, asked.host.as_bytes()),
+            Self::Host(patterns) => any(patterns, request.host.as_bytes()),
             Self::Path(patterns) => patterns.iter().any(|pattern| pattern.matches(path)),
             Self::Header(name, _) if *absent == Some(name) => false,
             Self::Header(name, patterns) => {
-                let mut values = asked.headers.get_all(name).iter().peekable();
+                let mut values = request.headers.get_all(name).iter().peekable();
                 if values.peek().is_none() {
                     *absent = Some(name);
                 }
                 values.any(|value| any(patterns, value.as_bytes()))
             }
-            Self::SecretHeader(name, digest) => asked
+            Self::SecretHeader(name, digest) => request
                 .headers
                 .get_all(name)
                 .iter()
                 .any(|value| has_digest(value.as_bytes(), digest)),
-            Self::Password(password) => password.admits(asked.host, asked.headers),
-            Self::Method(methods) => methods.iter().any(|method| method == asked.method),
+            Self::Password(password) => password.admits(request.host, request.headers),
+            Self::Method(methods) => methods.iter().any(|method| method == request.method),
             Self::Query(wanted) => {
-                let query = asked.query.unwrap_or_default();
+                let query = request.query.unwrap_or_default();
                 let given = query.split('&').filter(|parameter| !parameter.is_empty());
                 given.map(split).any(|parameter| {
                     let fits = |expected: &QueryParameter| expected.fits(parameter);
                     wanted.iter().any(fits)
                 })
             }
-            Self::Source(ranges) => ranges.iter().any(|range| range.contains(&asked.source)),
-            Self::HostRegex(regexes) => any_regex(regexes, asked.host.as_bytes()),
+            Self::Source(ranges) => ranges.iter().any(|range| range.contains(&request.source)),
+            Self::HostRegex(regexes) => any_regex(regexes, request.host.as_bytes()),
             Self::PathRegex(regexes) => {
                 let (Reading::Strict(path) | Reading::Lenient(path)) = path;
                 any_regex(regexes, path)
             }
-            Self::HeaderRegex(name, regexes) => asked
+            Self::HeaderRegex(name, regexes) => request
                 .headers
                 .get_all(name)
                 .iter()

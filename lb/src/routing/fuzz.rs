@@ -132,7 +132,7 @@ impl Request {
         headers
     }
 
-    fn asked<'a>(&'a self, headers: &'a HeaderMap) -> RequestAttributes<'a> {
+    fn attributes<'a>(&'a self, headers: &'a HeaderMap) -> RequestAttributes<'a> {
         RequestAttributes {
             method: self.method,
             host: &self.host,
@@ -290,7 +290,7 @@ proptest! {
         let built: Vec<_> = rules.iter().enumerate().map(|(number, wanted)| rule(wanted, number)).collect();
         let expected = rules.iter().position(|wanted| wanted.iter().all(|condition| condition.holds(&request)));
         let headers = request.headers();
-        let taken = route(&built, &request.asked(&headers));
+        let taken = route(&built, &request.attributes(&headers));
         let number = |rule: Option<&Rule<usize>>| rule.map(|rule| match &rule.action {
             Action::Forward(forward) => forward.groups[0].group,
             Action::Redirect(_) | Action::Fixed(_) => usize::MAX,
@@ -323,7 +323,7 @@ proptest! {
             query: query_template.concat(),
         };
         let headers = HeaderMap::new();
-        let asked = RequestAttributes {
+        let attributes = RequestAttributes {
             method: "GET",
             host: &host,
             path: &path,
@@ -354,7 +354,7 @@ proptest! {
             query => format!("?{query}"),
         };
         let expected = format!("{scheme}://{}{port_text}{}{query_text}", expand(host_template), expand(path_template));
-        match redirect.location(&asked, "http", port) {
+        match redirect.location(&attributes, "http", port) {
             Some(location) => {
                 prop_assert!(!location.as_bytes().iter().any(|byte| b"\r\n\0".contains(byte)));
                 prop_assert_eq!(location.as_bytes(), expected.as_bytes());

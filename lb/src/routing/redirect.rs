@@ -21,7 +21,7 @@ impl Redirect {
     /// value.
     pub(crate) fn location(
         &self,
-        asked: &RequestAttributes<'_>,
+        request: &RequestAttributes<'_>,
         protocol: &str,
         port: u16,
     ) -> Option<HeaderValue> {
@@ -29,9 +29,9 @@ impl Redirect {
         let expand = |part: &str| {
             part.replace("#{protocol}", protocol)
                 .replace("#{port}", &own_port)
-                .replace("#{host}", asked.host)
-                .replace("#{path}", asked.path.trim_start_matches('/'))
-                .replace("#{query}", asked.query.unwrap_or_default())
+                .replace("#{host}", request.host)
+                .replace("#{path}", request.path.trim_start_matches('/'))
+                .replace("#{query}", request.query.unwrap_or_default())
         };
         let scheme = self.protocol.unwrap_or(protocol);
         let port = expand(&self.port);

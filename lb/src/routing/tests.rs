@@ -1,6 +1,6 @@
 use super::*;
 
-fn asked<'a>(headers: &'a HeaderMap, host: &'a str, path: &'a str) -> RequestAttributes<'a> {
+fn attributes<'a>(headers: &'a HeaderMap, host: &'a str, path: &'a str) -> RequestAttributes<'a> {
     let (path, query) = match path.split_once('?') {
         Some((path, query)) => (path, Some(query)),
         None => (path, None),
@@ -53,7 +53,7 @@ fn group<'a>(rule: Option<&'a Rule<&'static str>>) -> Option<&'a str> {
 
 fn routed<'a>(rules: &'a [Rule<&'static str>], host: &str, path: &str) -> Option<&'a str> {
     let headers = HeaderMap::new();
-    group(route(rules, &asked(&headers, host, path)).unwrap())
+    group(route(rules, &attributes(&headers, host, path)).unwrap())
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn a_path_for_which_servers_would_take_two_rules_has_none() {
         "/x\\..\\admin/a",
         "/b//../b/a",
     ] {
-        let found = route(&rules, &asked(&headers, "h", path));
+        let found = route(&rules, &attributes(&headers, "h", path));
         assert_eq!(found.err(), Some(Ambiguous), "{path}");
     }
     for path in ["/b//a", "/b/../a", "/b%2Fa"] {
@@ -120,7 +120,7 @@ fn holds(condition: &Condition) -> bool {
     headers.append("x-version", HeaderValue::from_static("old"));
     headers.append("x-version", HeaderValue::from_static("V2"));
     condition.holds(
-        &asked(&headers, "h", "/a?b=c&Beta"),
+        &attributes(&headers, "h", "/a?b=c&Beta"),
         Reading::Strict(b"/a"),
         &mut None,
     )
@@ -204,8 +204,8 @@ fn a_redirect_keeps_the_unchanged_parts_of_the_url() {
     };
     let headers = HeaderMap::new();
     let location = |redirect: &Redirect, path| {
-        let asked = asked(&headers, "shop.example", path);
-        let location = redirect.location(&asked, "http", 8080).unwrap();
+        let attributes = attributes(&headers, "shop.example", path);
+        let location = redirect.location(&attributes, "http", 8080).unwrap();
         location.to_str().unwrap().to_owned()
     };
     assert_eq!(

@@ -112,7 +112,7 @@ fn an_invalid_table_is_rejected_with_its_problem() {
 fn health_checks_default_to_the_protocol_of_the_targets() {
     use crate::health::ProbeKind::{Connection, Grpc, Http1, Http2};
     use crate::protocol::Transport::{Plain, Tls};
-    let asked = |protocol: &str, version: &str, check: &str| {
+    let probe = |protocol: &str, version: &str, check: &str| {
         let mut table = table();
         let group = &mut table.target_groups[0];
         group.protocol = protocol.to_owned();
@@ -125,14 +125,14 @@ fn health_checks_default_to_the_protocol_of_the_targets() {
         let check = draft.groups[0].health_check.clone().unwrap();
         (check.question, check.transport)
     };
-    assert_eq!(asked("", "", ""), (Http1, Plain));
-    assert_eq!(asked("HTTP", "GRPC", "HTTP"), (Grpc, Plain));
-    assert_eq!(asked("TCP", "", ""), (Connection, Plain));
-    assert_eq!(asked("HTTPS", "", ""), (Http1, Tls));
-    assert_eq!(asked("HTTPS", "HTTP2", "HTTPS"), (Http2, Tls));
-    assert_eq!(asked("HTTPS", "GRPC", ""), (Grpc, Tls));
-    assert_eq!(asked("HTTPS", "GRPC", "HTTP"), (Grpc, Plain));
-    assert_eq!(asked("HTTPS", "GRPC", "TCP"), (Connection, Plain));
+    assert_eq!(probe("", "", ""), (Http1, Plain));
+    assert_eq!(probe("HTTP", "GRPC", "HTTP"), (Grpc, Plain));
+    assert_eq!(probe("TCP", "", ""), (Connection, Plain));
+    assert_eq!(probe("HTTPS", "", ""), (Http1, Tls));
+    assert_eq!(probe("HTTPS", "HTTP2", "HTTPS"), (Http2, Tls));
+    assert_eq!(probe("HTTPS", "GRPC", ""), (Grpc, Tls));
+    assert_eq!(probe("HTTPS", "GRPC", "HTTP"), (Grpc, Plain));
+    assert_eq!(probe("HTTPS", "GRPC", "TCP"), (Connection, Plain));
     // The server that answers over TLS is not the one that gets the gRPC calls.
-    assert_eq!(asked("HTTP", "GRPC", "HTTPS"), (Http1, Tls));
+    assert_eq!(probe("HTTP", "GRPC", "HTTPS"), (Http1, Tls));
 }

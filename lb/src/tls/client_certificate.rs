@@ -60,11 +60,11 @@ impl ClientCertificate {
             (&VALIDITY, validity),
             (&LEAF, leaf),
         ];
-        let told = headers.into_iter().filter_map(|(name, text)| {
+        let forwarded = headers.into_iter().filter_map(|(name, text)| {
             let value = HeaderValue::try_from(text.into_bytes()).ok()?;
             Some((name.clone(), value))
         });
-        Self(told.collect())
+        Self(forwarded.collect())
     }
 
     pub(crate) fn headers(&self) -> &[(HeaderName, HeaderValue)] {
@@ -138,8 +138,8 @@ mod tests {
         params.not_after = rcgen::date_time_ymd(2024, 9, 20);
         let certificate = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
         let (_, parsed) = X509Certificate::from_der(certificate.der()).unwrap();
-        let told = ClientCertificate::read(&parsed, certificate.der());
-        let texts: Vec<_> = told
+        let forwarded = ClientCertificate::read(&parsed, certificate.der());
+        let texts: Vec<_> = forwarded
             .headers()
             .iter()
             .map(|(_, value)| value.to_str().unwrap())

@@ -123,12 +123,12 @@ impl Zone {
     }
 }
 
-fn choose(entries: &[Entry], asked: RecordType, client: IpAddr) -> Vec<&Entry> {
+fn choose(entries: &[Entry], query_type: RecordType, client: IpAddr) -> Vec<&Entry> {
     // An alias answers for every type, and ANY gets one type (RFC 8482).
     let first = entries.first().map(|entry| entry.data.record_type());
     let kind = first
-        .filter(|first| *first == RecordType::CNAME || asked == RecordType::ANY)
-        .unwrap_or(asked);
+        .filter(|first| *first == RecordType::CNAME || query_type == RecordType::ANY)
+        .unwrap_or(query_type);
     let of_kind = entries
         .iter()
         .filter(|entry| entry.data.record_type() == kind);

@@ -24,13 +24,13 @@ fn zones(records: &[Value]) -> Zones {
     Zones::default().next(&table).unwrap()
 }
 
-fn query(asked: &str, kind: RecordType) -> Vec<u8> {
-    let question = Query::query(name(asked).unwrap(), kind);
+fn query(query_name: &str, kind: RecordType) -> Vec<u8> {
+    let question = Query::query(name(query_name).unwrap(), kind);
     Message::query().add_query(question).to_vec().unwrap()
 }
 
-fn ask(zones: &Zones, asked: &str, kind: RecordType, over: DnsTransport) -> Message {
-    let answer = zones.respond(&query(asked, kind), CLIENT.into(), over);
+fn ask(zones: &Zones, query_name: &str, kind: RecordType, over: DnsTransport) -> Message {
+    let answer = zones.respond(&query(query_name, kind), CLIENT.into(), over);
     Message::from_vec(&answer.unwrap()).unwrap()
 }
 
@@ -78,7 +78,7 @@ fn a_missing_name_is_distinguished_from_a_foreign_zone() {
         json!({"name": "*.apps.shop.test"}),
         json!({"name": "own.apps.shop.test", "type": "CNAME", "value": "other.test"}),
     ]);
-    for (asked, kind, expected) in [
+    for (query_name, kind, expected) in [
         ("wWw.Shop.test", A, (NoError, 1, 0)),
         ("www.shop.test", AAAA, (NoError, 0, 1)),
         ("shop.test", NS, (NoError, 1, 0)),
@@ -90,14 +90,14 @@ fn a_missing_name_is_distinguished_from_a_foreign_zone() {
         ("workshop.test", A, (Refused, 0, 0)),
         ("shop.test", AXFR, (Refused, 0, 0)),
     ] {
-        let got = ask(&zones, asked, kind, DnsTransport::Udp);
-        assert_eq!(got.queries[0].name().to_ascii(), format!("{asked}."));
+        let got = ask(&zones, query_name, kind, DnsTransport::Udp);
+        assert_eq!(got.queries[0].name().to_ascii(), format!("{query_name}."));
         let got = (
             got.metadata.response_code,
             got.answers.len(),
             got.authorities.len(),
         );
-        assert_eq!(got, expected, "{asked} {kind}");
+        assert_eq!(got, expected, "{query_name} {kind}");
     }
 }
 

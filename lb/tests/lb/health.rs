@@ -133,7 +133,7 @@ async fn a_group_without_a_healthy_target_fails_open() {
 }
 
 /// Probes a target with a custom health check, and returns its report once it reaches `state`.
-async fn asked(
+async fn report_after_probe(
     backend: &Backend,
     version: &str,
     check: lb::HealthCheck,
@@ -164,7 +164,7 @@ async fn an_http_2_target_is_probed_with_http_2() {
         text("well")
     })
     .await;
-    let report = asked(&backend, "HTTP2", by("HTTP"), "healthy").await;
+    let report = report_after_probe(&backend, "HTTP2", by("HTTP"), "healthy").await;
     assert!(report.last_probe.starts_with("200 in "), "{report:?}");
 }
 
@@ -176,14 +176,14 @@ async fn a_grpc_target_is_probed_with_a_call_and_its_status_decides() {
         tonic::Status::unimplemented("no such method").into_http::<tonic::body::Body>()
     })
     .await;
-    let report = asked(&backend, "GRPC", by(""), "healthy").await;
+    let report = report_after_probe(&backend, "GRPC", by(""), "healthy").await;
     assert!(report.last_probe.starts_with("12 in "), "{report:?}");
     let other = lb::HealthCheck {
         success_codes: vec![lb::CodeRange { from: 0, to: 0 }],
         unhealthy_threshold: 1,
         ..by("")
     };
-    let report = asked(&backend, "GRPC", other, "unhealthy").await;
+    let report = report_after_probe(&backend, "GRPC", other, "unhealthy").await;
     assert_eq!(
         report.description,
         "Health checks failed with these codes: [12]"
@@ -196,7 +196,7 @@ async fn a_tcp_probe_only_connects() {
         assert!(!request(&mut stream).await, "nothing is sent");
     })
     .await;
-    let report = asked(&backend, "", by("TCP"), "healthy").await;
+    let report = report_after_probe(&backend, "", by("TCP"), "healthy").await;
     assert!(report.last_probe.starts_with("connected in "), "{report:?}");
 }
 
@@ -216,7 +216,7 @@ async fn a_tls_probe_accepts_any_certificate() {
         }
     })
     .await;
-    let report = asked(&backend, "", by("HTTPS"), "healthy").await;
+    let report = report_after_probe(&backend, "", by("HTTPS"), "healthy").await;
     assert!(report.last_probe.starts_with("200 in "), "{report:?}");
 }
 

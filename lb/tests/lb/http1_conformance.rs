@@ -214,7 +214,7 @@ async fn a_client_receives_the_targets_response_or_an_error() {
     for (number, case) in cases.iter().enumerate() {
         let _rule = Rule(case.name);
         let mut connection = lb.connect().await;
-        connection.send(case.asked.request(number)).await;
+        connection.send(case.form.request(number)).await;
         let got = without_ours(&all_of(&mut connection).await);
         if !case.gets.is(&got) {
             let (name, answer) = (case.name, &case.answer);

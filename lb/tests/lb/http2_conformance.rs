@@ -188,13 +188,13 @@ async fn no_more_is_sent_than_the_windows_allow() {
 
 #[tokio::test]
 async fn a_body_that_is_reset_is_never_whole_for_its_target() {
-    let (tell, mut told) = mpsc::unbounded_channel();
+    let (sender, mut receiver) = mpsc::unbounded_channel();
     let backend = Backend::raw(move |mut stream, _number| {
-        let tell = tell.clone();
+        let sender = sender.clone();
         async move {
             let mut all = Vec::new();
             drop(stream.read_to_end(&mut all).await);
-            tell.send(String::from_utf8(all).unwrap()).unwrap();
+            sender.send(String::from_utf8(all).unwrap()).unwrap();
         }
     })
     .await;
@@ -208,7 +208,7 @@ async fn a_body_that_is_reset_is_never_whole_for_its_target() {
         connection
             .send(frame(RST_STREAM, 0, 1, reset).bytes())
             .await;
-        let request = within(told.recv()).await.unwrap();
+        let request = within(receiver.recv()).await.unwrap();
         assert!(!request.contains("0\r\n\r\n"), "{request}");
     }
 }

@@ -108,13 +108,13 @@ async fn an_answer_over_http_2_may_be_taken_as_slowly_as_the_least_rate_and_no_s
 #[tokio::test]
 async fn a_client_may_trickle_once_its_target_answers() {
     let talks = |mut stream: TcpStream, _number| async move {
-        let mut said = Vec::new();
-        while !said.ends_with(b"0\r\n\r\n") {
-            if said.ends_with(b"first\r\n") {
+        let mut upload = Vec::new();
+        while !upload.ends_with(b"0\r\n\r\n") {
+            if upload.ends_with(b"first\r\n") {
                 let head = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n";
                 stream.write_all(head).await.unwrap();
             }
-            stream.read_buf(&mut said).await.unwrap();
+            stream.read_buf(&mut upload).await.unwrap();
         }
         stream.write_all(b"3\r\nend\r\n0\r\n\r\n").await.unwrap();
     };

@@ -114,8 +114,11 @@ async fn a_report_has_each_targets_counters_and_last_probe_result() {
     let mut lb = Lb::start(&[target("b", backend.address)]).await;
     lb.change(|table| table.target_groups[0].health_check = Some(lb::HealthCheck::default()));
     assert_eq!(get(lb.address, "/").await.status, 200);
-    let told = |target: &lb::TargetReport| target.answered == 1 && !target.last_probe.is_empty();
-    let report = lb.until(|report| report.targets.iter().any(told)).await;
+    let is_reported =
+        |target: &lb::TargetReport| target.answered == 1 && !target.last_probe.is_empty();
+    let report = lb
+        .until(|report| report.targets.iter().any(is_reported))
+        .await;
     let probe = &report.targets[0].last_probe;
     assert!(
         probe.starts_with("200 in ") && probe.ends_with(" ms"),

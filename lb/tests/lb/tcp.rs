@@ -160,12 +160,12 @@ async fn the_name_that_a_client_of_tls_asks_for_chooses_the_group_and_tls_is_its
         table.listeners[0].rules.insert(0, by_name);
     })
     .await;
-    for (asked, answered) in [
+    for (server_name, answered) in [
         ("shop.example", "shop.example"),
         ("else.example", "other.example"),
     ] {
         let client = TlsClient::new();
-        let mut stream = client.shake(lb.address, asked).await.unwrap();
+        let mut stream = client.shake(lb.address, server_name).await.unwrap();
         let mut name = String::new();
         within(stream.read_to_string(&mut name)).await.unwrap();
         assert_eq!(name, answered);
@@ -211,13 +211,13 @@ async fn a_drain_waits_for_connections_and_cuts_them_at_its_end() {
 #[tokio::test]
 async fn targets_receive_a_proxy_protocol_header() {
     for (version, length) in [(1, None), (2, Some(28))] {
-        let (told, mut heard) = tokio::sync::watch::channel(Vec::new());
+        let (sender, mut heard) = tokio::sync::watch::channel(Vec::new());
         let backend = Backend::raw(move |mut stream, _| {
-            let told = told.clone();
+            let sender = sender.clone();
             async move {
                 let mut bytes = Vec::new();
                 drop(stream.read_to_end(&mut bytes).await);
-                told.send_replace(bytes);
+                sender.send_replace(bytes);
             }
         })
         .await;

@@ -186,9 +186,9 @@ async fn client_certificate_headers_reach_the_target_and_cannot_be_forged() {
                 .map_or("none", |value| value.to_str().unwrap())
                 .to_owned()
         };
-        let told = ["subject", "serial-number", "leaf"]
+        let fields = ["subject", "serial-number", "leaf"]
             .map(|part| header(&format!("x-amzn-mtls-clientcert-{part}")));
-        text(told.join("\n"))
+        text(fields.join("\n"))
     })
     .await;
     let request = "GET / HTTP/1.1\r\nHost: lb\r\nX-Amzn-Mtls-Clientcert-Subject: CN=admin\r\n\r\n";
@@ -206,15 +206,15 @@ async fn client_certificate_headers_reach_the_target_and_cannot_be_forged() {
         let mut connection = known.connect(lb.address).await;
         connection.send(request).await;
         let answer = connection.answer().await;
-        let told: Vec<_> = answer.text().lines().collect();
+        let fields: Vec<_> = answer.text().lines().collect();
         assert!(
-            told[0].starts_with("CN=") && told[0] != "CN=admin",
-            "{told:?}"
+            fields[0].starts_with("CN=") && fields[0] != "CN=admin",
+            "{fields:?}"
         );
-        assert!(told[1].len() >= 2 && told[1].bytes().all(|digit| digit.is_ascii_hexdigit()));
+        assert!(fields[1].len() >= 2 && fields[1].bytes().all(|digit| digit.is_ascii_hexdigit()));
         assert!(
-            told[2].starts_with("-----BEGIN%20CERTIFICATE-----%0A"),
-            "{told:?}"
+            fields[2].starts_with("-----BEGIN%20CERTIFICATE-----%0A"),
+            "{fields:?}"
         );
     }
 }

@@ -16,12 +16,12 @@ pub(crate) struct Origin {
 
 impl Origin {
     /// Returns the logged requests in order.
-    pub(crate) fn asked(&self) -> anyhow::Result<Vec<String>> {
+    pub(crate) fn requests(&self) -> anyhow::Result<Vec<String>> {
         let text = fs::read_to_string(&self.log).unwrap_or_default();
         let lines = text.lines().filter_map(|line| {
-            let asked = line.split_once("ASKED ")?.1;
+            let request = line.split_once("ASKED ")?.1;
             // Without the query.
-            Some(asked.split('?').next().unwrap_or(asked).trim().to_owned())
+            Some(request.split('?').next().unwrap_or(request).trim().to_owned())
         });
         Ok(lines.collect())
     }

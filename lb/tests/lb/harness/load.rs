@@ -107,11 +107,11 @@ async fn work_over_http2(
 ) {
     let mut connection = Http2::connect(lb).await;
     while !*stop.borrow() {
-        let mut asked = Vec::with_capacity(AT_ONCE);
+        let mut responses = Vec::with_capacity(AT_ONCE);
         for number in 0..AT_ONCE {
-            asked.push(connection.send(post("/", format!("body {number}"))));
+            responses.push(connection.send(post("/", format!("body {number}"))));
         }
-        for (number, answer) in asked.into_iter().enumerate() {
+        for (number, answer) in responses.into_iter().enumerate() {
             let answer = within(answer).await.unwrap();
             let status = answer.status().as_u16();
             let body = within(answer.into_body().collect()).await.unwrap();

@@ -1,12 +1,12 @@
 //! Target responses and the results expected at the client.
 
 use super::whole_answers::{BODILESS, OF_OLDER, OTHERS};
-use Asked::{Get, Head, Old, OldThatStays};
 use Gets::{BadGateway, NoEnd, This};
+use RequestForm::{Get, Head, Old, OldThatStays};
 
 /// The kind of request that the client sends.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Asked {
+pub(super) enum RequestForm {
     Get,
     Head,
     /// With HTTP/1.0.
@@ -24,12 +24,12 @@ pub(super) enum Gets<T = &'static str> {
     BadGateway,
 }
 
-pub(super) type Answer = (&'static str, Asked, &'static str, Gets);
+pub(super) type Answer = (&'static str, RequestForm, &'static str, Gets);
 
 /// A target response, requested by its index, and the expected result.
 pub(super) struct Case {
     pub(super) name: &'static str,
-    pub(super) asked: Asked,
+    pub(super) form: RequestForm,
     pub(super) answer: String,
     pub(super) gets: Gets<String>,
 }
@@ -38,7 +38,7 @@ pub(super) struct Case {
 const BAD_GATEWAY: &str = "HTTP/1.1 502 Bad Gateway\r\ncontent-type: text/plain\r\nserver: roadstead\r\n\
                            content-length: 16\r\n\r\n502 Bad Gateway\n";
 
-impl Asked {
+impl RequestForm {
     pub(super) fn request(self, number: usize) -> String {
         match self {
             Get => format!(
@@ -72,9 +72,9 @@ impl Gets<String> {
 }
 
 pub(super) fn answers() -> Vec<Case> {
-    let case = |name, asked, answer, gets| Case {
+    let case = |name, form, answer, gets| Case {
         name,
-        asked,
+        form,
         answer,
         gets,
     };
@@ -91,7 +91,7 @@ pub(super) fn answers() -> Vec<Case> {
     });
     let whole = OTHERS.iter().chain(&BODILESS).chain(&OF_OLDER);
     let whole = whole
-        .map(|&(name, asked, answer, gets)| case(name, asked, answer.to_owned(), gets.behind("")));
+        .map(|&(name, form, answer, gets)| case(name, form, answer.to_owned(), gets.behind("")));
     let parts = fields.into_iter().chain(malformed).chain(chunks);
     parts.chain(whole).collect()
 }

@@ -1,8 +1,8 @@
 //! Complete target responses and the results expected at the client.
 
 use super::answers::Answer;
-use super::answers::Asked::{Get, Head, Old, OldThatStays};
 use super::answers::Gets::{BadGateway, NoEnd, This};
+use super::answers::RequestForm::{Get, Head, Old, OldThatStays};
 
 /// Status lines and message framing.
 pub(super) const OTHERS: [Answer; 27] = [

@@ -73,15 +73,15 @@ async fn a_target_that_says_that_it_closes_gets_no_request_either() {
 
 #[tokio::test]
 async fn a_connection_that_is_not_needed_any_more_is_closed_in_order() {
-    let (tell, mut told) = mpsc::unbounded_channel();
+    let (sender, mut receiver) = mpsc::unbounded_channel();
     let backend = secured(acceptor("target.example"), move |mut stream, _| {
-        let tell = tell.clone();
+        let sender = sender.clone();
         async move {
             head(&mut stream).await;
             stream.write_all(OK).await.unwrap();
             stream.flush().await.unwrap();
             // EOF without close_notify would be an error.
-            tell.send(stream.read(&mut [0]).await).unwrap();
+            sender.send(stream.read(&mut [0]).await).unwrap();
         }
     })
     .await;
@@ -89,19 +89,20 @@ async fn a_connection_that_is_not_needed_any_more_is_closed_in_order() {
     let change = |config: &mut Config| config.pool_timeout = unused;
     let lb = start_with(&backend, "HTTP1", None, change).await;
     assert_eq!(get(lb.address, "/").await.text(), "ok");
-    let end = within(told.recv()).await.unwrap();
+    let end = within(receiver.recv()).await.unwrap();
     assert_eq!(end.unwrap(), 0);
 }
 
 #[tokio::test]
 async fn each_target_has_its_own_sessions_though_all_have_one_address() {
-    let (tell, mut told) = mpsc::unbounded_channel();
+    let (sender, mut receiver) = mpsc::unbounded_channel();
     let mut backends = Vec::new();
     for number in 0..2 {
-        let tell = tell.clone();
+        let sender = sender.clone();
         let backend = secured(acceptor("target.example"), move |stream, _| {
             let kind = stream.get_ref().1.handshake_kind();
-            tell.send((number, kind == Some(HandshakeKind::Resumed)))
+            sender
+                .send((number, kind == Some(HandshakeKind::Resumed)))
                 .unwrap();
             answer(stream)
         });
@@ -118,7 +119,7 @@ async fn each_target_has_its_own_sessions_though_all_have_one_address() {
     let mut resumed = [Vec::new(), Vec::new()];
     for _ in 0..6 {
         assert_eq!(get(lb.address, "/").await.status, 200);
-        let (number, is_resumed): (usize, bool) = within(told.recv()).await.unwrap();
+        let (number, is_resumed): (usize, bool) = within(receiver.recv()).await.unwrap();
         resumed[number].push(is_resumed);
     }
     assert_eq!(resumed, [[false, true, true], [false, true, true]]);
@@ -193,14 +194,14 @@ async fn the_certificate_of_a_target_is_not_parsed() {
 
 #[tokio::test]
 async fn a_tunnel_whose_client_breaks_off_is_not_whole_for_its_target() {
-    let (tell, mut told) = mpsc::unbounded_channel();
+    let (sender, mut receiver) = mpsc::unbounded_channel();
     let backend = secured(acceptor("target.example"), move |mut stream, _| {
-        let tell = tell.clone();
+        let sender = sender.clone();
         async move {
             head(&mut stream).await;
             stream.write_all(SWITCH.as_bytes()).await.unwrap();
             stream.flush().await.unwrap();
-            tell.send(stream.read(&mut [0]).await).unwrap();
+            sender.send(stream.read(&mut [0]).await).unwrap();
         }
     })
     .await;
@@ -214,6 +215,6 @@ async fn a_tunnel_whose_client_breaks_off_is_not_whole_for_its_target() {
     let socket = socket2::SockRef::from(client.stream.get_ref());
     socket.set_linger(Some(Duration::ZERO)).unwrap();
     drop(client);
-    let end = within(told.recv()).await.unwrap();
+    let end = within(receiver.recv()).await.unwrap();
     assert_eq!(end.unwrap_err().kind(), ErrorKind::UnexpectedEof);
 }
