@@ -47,7 +47,7 @@ pub(crate) fn start(world: &Arc<World>, number: usize) {
 
 async fn work(world: &Arc<World>, number: usize) {
     let host = &world.hosts[number];
-    let mut told = None;
+    let mut last_report = None;
     loop {
         let (next, report) = {
             let mut machine = host.machine();
@@ -58,13 +58,13 @@ async fn work(world: &Arc<World>, number: usize) {
             .tasks
             .iter()
             .any(|task| task.health_status == "UNKNOWN" && task.last_status == "RUNNING");
-        if told.as_ref() != Some(&report) {
-            told = Some(report);
+        if last_report.as_ref() != Some(&report) {
+            last_report = Some(report);
             host.news.notify_one();
         }
         tokio::select! {
             biased;
-            () = host.told.notified() => {}
+            () = host.wake_up.notified() => {}
             () = sleep_until_some(next) => {}
             () = sleep(HEARTBEAT), if unsettled => {}
         }
@@ -101,8 +101,8 @@ async fn session(world: &Arc<World>, number: usize, server: usize) -> (Status, b
         let message = AgentMessage {
             message: Some(message),
         };
-        let said = timeout(KEEPALIVE, send.send(message)).await;
-        matches!(said, Ok(Ok(())))
+        let send_result = timeout(KEEPALIVE, send.send(message)).await;
+        matches!(send_result, Ok(Ok(())))
     };
     let closed = || Status::unavailable("the session is closed");
     say(Message::Register(register(world, number))).await;
@@ -131,7 +131,7 @@ async fn session(world: &Arc<World>, number: usize, server: usize) -> (Status, b
                     if !host.machine().accept(world, set) {
                         return (closed(), heard);
                     }
-                    host.told.notify_one();
+                    host.wake_up.notify_one();
                 }
             }
             () = host.news.notified() => {

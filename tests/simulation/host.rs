@@ -22,7 +22,7 @@ pub(crate) struct Host {
     /// Notified when a container starts or is scheduled to exit.
     pub(crate) stirred: Notify,
     /// Wakes the agent's reconciliation loop.
-    pub(crate) told: Notify,
+    pub(crate) wake_up: Notify,
     /// Notified when the agent has something to report.
     pub(crate) news: Notify,
     agent: Mutex<Option<AbortOnDropHandle<()>>>,
@@ -35,7 +35,7 @@ impl Host {
             number,
             machine: Mutex::new(Machine::new(number, random)),
             stirred: Notify::new(),
-            told: Notify::new(),
+            wake_up: Notify::new(),
             news: Notify::new(),
             agent: Mutex::new(None),
         }
@@ -140,7 +140,7 @@ pub(crate) async fn physics(world: Arc<World>, number: usize) {
             world.balancers.break_off(task);
         }
         if !ended.is_empty() {
-            host.told.notify_one();
+            host.wake_up.notify_one();
         }
         tokio::select! {
             biased;

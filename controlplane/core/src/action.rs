@@ -109,8 +109,8 @@ pub fn of(
             Some(_) | None => vec![(Kind::Placement, placements.explain(new))],
         };
         let name = short(new.id.as_str());
-        let told = |(kind, step)| about.saying(kind, format!("Task {name} {step}"));
-        actions.extend(steps.into_iter().map(told));
+        let to_action = |(kind, step)| about.saying(kind, format!("Task {name} {step}"));
+        actions.extend(steps.into_iter().map(to_action));
     }
     for (old, new) in changes(&before.services, &after.services) {
         actions.extend(service::changed(origin, old, new));

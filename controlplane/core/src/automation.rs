@@ -233,7 +233,7 @@ impl Automation {
 #[must_use]
 pub fn services_changed_by(alarm: &Alarm) -> Vec<ServiceId> {
     let texts = alarm
-        .said
+        .definition
         .actions()
         .into_iter()
         .flat_map(|(_, texts)| texts);

@@ -121,7 +121,7 @@ fn replace_in_deployment(deployment: &mut Deployment, replace: &mut Replace<'_>)
 fn replace_in_alarm(text: &str, replace: &mut Replace<'_>) -> Option<String> {
     let mut alarm: Alarm = serde_json::from_str(text).ok()?;
     let mut has_changed = false;
-    for action in alarm.said.actions_mut() {
+    for action in alarm.definition.actions_mut() {
         has_changed |= replace_in_text(action, replace);
     }
     serde_json::to_string(&alarm).ok().filter(|_| has_changed)

@@ -160,7 +160,7 @@ fn health(
 }
 
 fn verdict(seen: &[Option<&TargetHealth>], known: Option<&TargetHealth>) -> Option<TargetHealth> {
-    let mut told = seen.iter().flatten();
+    let mut results = seen.iter().flatten();
     if !seen.is_empty()
         && seen
             .iter()
@@ -169,13 +169,13 @@ fn verdict(seen: &[Option<&TargetHealth>], known: Option<&TargetHealth>) -> Opti
         return Some(TargetHealth::Healthy);
     }
     let unhealthy = |health: &&&TargetHealth| matches!(health, TargetHealth::Unhealthy { .. });
-    if told.clone().count() > 0 && told.clone().all(|health| unhealthy(&health)) {
-        return told.next().map(|health| (*health).clone());
+    if results.clone().count() > 0 && results.clone().all(|health| unhealthy(&health)) {
+        return results.next().map(|health| (*health).clone());
     }
     // A newly started load balancer has no results yet, so keep the previous verdict.
     match known {
         Some(TargetHealth::Healthy | TargetHealth::Unhealthy { .. }) => None,
-        Some(TargetHealth::Initial { .. }) | None => told
+        Some(TargetHealth::Initial { .. }) | None => results
             .find(|health| matches!(health, TargetHealth::Initial { .. }))
             .map(|health| (*health).clone()),
     }

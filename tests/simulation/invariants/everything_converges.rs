@@ -60,9 +60,9 @@ fn unrest_of(state: &ClusterState, service: &Service) -> Option<String> {
     }
     let primary = service.primary();
     if !service.steady || primary.rollout_state != RolloutState::Completed {
-        let said = service.events.front().map(|event| event.message.as_str());
+        let last_event = service.events.front().map(|event| event.message.as_str());
         return Some(format!(
-            "{id} is not steady: {:?}, says {said:?}, waits until {:?}",
+            "{id} is not steady: {:?}, last event {last_event:?}, waits until {:?}",
             primary.rollout_state, service.retry_at
         ));
     }

@@ -22,8 +22,9 @@ pub(super) fn changed(origin: &Action, old: Option<&Service>, new: &Service) -> 
         .map(|event| about.saying(kind, wording::event(&event.message)))
         .collect();
     actions.reverse();
-    let told = |(kind, step)| about.saying(kind, format!("Service {} {step}.", new.id.service));
-    actions.extend(steps.into_iter().map(told));
+    let to_action =
+        |(kind, step)| about.saying(kind, format!("Service {} {step}.", new.id.service));
+    actions.extend(steps.into_iter().map(to_action));
     actions
 }
 

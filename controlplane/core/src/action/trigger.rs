@@ -70,13 +70,13 @@ mod tests {
             Event::AlarmChanged("busy".to_owned()),
             Event::ScheduleChanged(id),
         ];
-        let told = action::of(&Action::default(), &before, &after, &events);
+        let actions = action::of(&Action::default(), &before, &after, &events);
         assert_eq!(
-            told[0].message,
+            actions[0].message,
             "Alarm busy went from INSUFFICIENT_DATA to ALARM: 90 > 70."
         );
         assert_eq!(
-            told[1].message,
+            actions[1].message,
             "Schedule nightly started no task: no room."
         );
         assert_eq!(action::of(&Action::default(), &after, &after, &events), []);

@@ -50,12 +50,12 @@ impl ClusterState {
     }
 
     fn check_room_for_log_group(&self, group: &str) -> Result<(), Rejection> {
-        let said = self
+        let configured_groups = self
             .log_groups
             .values()
             .filter(|group| !group.says_nothing());
         if self.log_groups.len() < MAX_LOG_GROUPS
-            || said.count() < MAX_LOG_GROUPS
+            || configured_groups.count() < MAX_LOG_GROUPS
             || self.log_groups.contains_key(group)
         {
             return Ok(());

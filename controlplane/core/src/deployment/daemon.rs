@@ -338,10 +338,10 @@ impl DaemonPass<'_, '_> {
                     at,
                 }),
         );
-        let untold = self
+        let new_problem = self
             .problem
             .filter(|problem| service.problem.as_ref() != Some(problem));
-        commands.extend(untold.map(|message| Command::ReportProblem {
+        commands.extend(new_problem.map(|message| Command::ReportProblem {
             service: service.id.clone(),
             message,
             at,

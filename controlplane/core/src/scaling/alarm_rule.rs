@@ -20,7 +20,10 @@ const MAX_WINDOW: u32 = 7 * 24 * 60 * 60;
 
 /// Returns every alarm.
 pub fn rules(state: &ClusterState) -> Result<Vec<alarm::Alarm>, Rejection> {
-    Ok(all(state)?.iter().map(|alarm| alarm.said.rule()).collect())
+    Ok(all(state)?
+        .iter()
+        .map(|alarm| alarm.definition.rule())
+        .collect())
 }
 
 impl PutMetricAlarmRequest {
@@ -195,7 +198,7 @@ pub fn action(text: &str) -> Action {
 impl From<TrackingAlarm> for Alarm {
     fn from(alarm: TrackingAlarm) -> Self {
         let dimensions = alarm.metric.dimensions.into_iter();
-        let said = PutMetricAlarmRequest {
+        let definition = PutMetricAlarmRequest {
             alarm_name: alarm.name,
             alarm_description: Some(format!(
                 "For TargetTrackingScaling policy {}.",
@@ -215,7 +218,7 @@ impl From<TrackingAlarm> for Alarm {
             ..PutMetricAlarmRequest::default()
         };
         Self {
-            said,
+            definition,
             changed_at: alarm.created_at,
             tags: Vec::new(),
         }

@@ -54,7 +54,7 @@ fn every_placement_and_service_event_is_logged_once_and_in_order() {
         let own = actions
             .iter()
             .filter(|action| action.service.as_ref() == Some(&service.id.service));
-        let told: Vec<_> = own
+        let logged_messages: Vec<_> = own
             .map(|action| action.message.clone())
             .filter(|text| text.starts_with('('))
             .collect();
@@ -64,7 +64,7 @@ fn every_placement_and_service_event_is_logged_once_and_in_order() {
             .rev()
             .map(|event| roadstead_core::wording::event(&event.message))
             .collect();
-        assert_eq!(told, events);
+        assert_eq!(logged_messages, events);
     }
 }
 

@@ -60,8 +60,8 @@ fn a_rollback_brings_the_last_completed_revision_back() {
     assert_eq!(web.primary().rollout_state, RolloutState::Completed);
     assert_eq!(web.spec.task_definition.revision.get(), 1);
     assert_eq!(world.revisions(0), [(1, 2)].into());
-    let told = messages(web);
-    let at = |text: String| told.iter().position(|message| **message == text);
+    let event_messages = messages(web);
+    let at = |text: String| event_messages.iter().position(|message| **message == text);
     let given_up = at(format!(
         "(service web) (deployment {failed}) deployment failed: tasks failed to start."
     ));
@@ -69,7 +69,10 @@ fn a_rollback_brings_the_last_completed_revision_back() {
         "(service web) rolling back to deployment {}.",
         web.primary().id
     ));
-    assert!(given_up.is_some() && given_up < goes_back, "{told:#?}");
+    assert!(
+        given_up.is_some() && given_up < goes_back,
+        "{event_messages:#?}"
+    );
 }
 
 #[test]

@@ -46,14 +46,14 @@ fn step_with_scaling_and_a_daemon() -> impl Strategy<Value = Step> {
 
 /// Runs `cases` cases unless `PROPTEST_CASES` is set.
 fn config(cases: u32) -> ProptestConfig {
-    let asked = ProptestConfig::default();
+    let defaults = ProptestConfig::default();
     ProptestConfig {
         cases: match std::env::var_os("PROPTEST_CASES") {
-            Some(_) => asked.cases,
+            Some(_) => defaults.cases,
             None => cases,
         },
         failure_persistence: None,
-        ..asked
+        ..defaults
     }
 }
 

@@ -213,10 +213,10 @@ fn the_alarms_show_the_metric_threshold_and_periods_that_decide() {
         let summaries = alarms.into_iter().map(|alarm| {
             format!(
                 "{} {} {}x{}",
-                alarm.said.metric_name.unwrap(),
-                alarm.said.threshold.unwrap(),
-                alarm.said.evaluation_periods.unwrap(),
-                alarm.said.period.unwrap()
+                alarm.definition.metric_name.unwrap(),
+                alarm.definition.threshold.unwrap(),
+                alarm.definition.evaluation_periods.unwrap(),
+                alarm.definition.period.unwrap()
             )
         });
         summaries.collect()

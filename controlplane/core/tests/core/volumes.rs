@@ -84,8 +84,8 @@ fn a_host_hears_of_files_that_became_no_volume() {
     let mut discard = |volume| {
         let at = Timestamp(0);
         state.apply(Command::DiscardVolume { volume, at }).unwrap();
-        let told = state.container_instances[&host].desired_version == state.version;
-        (told, removed(&state).len())
+        let is_notified = state.container_instances[&host].desired_version == state.version;
+        (is_notified, removed(&state).len())
     };
     assert_eq!(discard(half), (true, 1));
     assert_eq!(discard(volume).1, 1, "a volume stays");

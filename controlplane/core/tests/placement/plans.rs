@@ -31,7 +31,7 @@ fn plans_for_a_loss_or_drain_without_room_report_the_unplaced_tasks() {
         fleet.settle();
         fleet
     };
-    for (plan, fewest, said) in [
+    for (plan, fewest, prefix) in [
         (crowded().lose("a1"), 60, "runs 100 of 120 tasks"),
         (
             crowded().drain("a1"),
@@ -42,7 +42,7 @@ fn plans_for_a_loss_or_drain_without_room_report_the_unplaced_tasks() {
         let outcome = &plan.services[&service("web")];
         let why = outcome.unfinished.as_ref().unwrap();
         assert!(
-            why.starts_with(said) && why.contains("insufficient memory"),
+            why.starts_with(prefix) && why.contains("insufficient memory"),
             "{why}"
         );
         assert_eq!(outcome.fewest, fewest);

@@ -132,20 +132,20 @@ impl ClusterState {
         if self.apply_exit_policy(&id, task, at) {
             return;
         }
-        let asked = matches!(
+        let is_intentional = matches!(
             task.stop_code,
             Some(
                 StopCode::UserInitiated | StopCode::ServiceSchedulerInitiated | StopCode::Displaced
             )
         );
-        let failed = !asked && retry::is_failed_start(task, before);
-        let others_are_healthy = !asked && self.became_healthy_since_a_failure(&id, at);
+        let failed = !is_intentional && retry::is_failed_start(task, before);
+        let others_are_healthy = !is_intentional && self.became_healthy_since_a_failure(&id, at);
         let mut worth_telling = false;
         self.with_service(&id, |service| {
             service.steady = false;
             // An old revision's failures must not count against the revision being deployed.
             let newest = service.is_primary(task);
-            if !asked {
+            if !is_intentional {
                 if others_are_healthy {
                     service.note_healthy();
                 }
@@ -154,7 +154,7 @@ impl ClusterState {
                 service.note_failure(task, counts, task.detailed_stop_reason(), at);
             }
             if !failed {
-                if !newest && !asked {
+                if !newest && !is_intentional {
                     service.older_starts = Attempts::default();
                 }
                 return;

@@ -52,9 +52,10 @@ impl ClusterState {
         self.check_placement(&spec)?;
         // Version 0.1.0 did not record whether the placement strategy was set explicitly.
         let same = |known: &ServiceSpec| {
-            let mut asked = spec.clone();
-            asked.settings.names_placement_strategy = known.settings.names_placement_strategy;
-            *known == asked
+            let mut requested_spec = spec.clone();
+            requested_spec.settings.names_placement_strategy =
+                known.settings.names_placement_strategy;
+            *known == requested_spec
         };
         match self
             .services

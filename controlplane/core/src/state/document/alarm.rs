@@ -102,7 +102,8 @@ pub struct PutMetricAlarmRequest {
 /// A stored alarm.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Alarm {
-    pub said: PutMetricAlarmRequest,
+    #[serde(rename = "said")]
+    pub definition: PutMetricAlarmRequest,
     pub changed_at: Timestamp,
     pub tags: Vec<(String, String)>,
 }

@@ -190,10 +190,13 @@ impl RolloutConfiguration {
         let for_alarms = self.enabled_alarms().map(|_| 300);
         let for_analysis = self.rolls_back_on_regression().then_some(60);
         // Describe calls return 0 for rolling services, and tools echo it back.
-        let asked = self
+        let explicit_seconds = self
             .bake_seconds
             .filter(|seconds| *seconds > 0 || self.shifts_traffic());
-        asked.or(for_alarms).or(for_analysis).unwrap_or(0)
+        explicit_seconds
+            .or(for_alarms)
+            .or(for_analysis)
+            .unwrap_or(0)
     }
 
     pub(crate) fn updated(self, update: Self) -> Self {

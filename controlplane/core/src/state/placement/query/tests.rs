@@ -78,7 +78,7 @@ fn every_subject_and_operator_chooses_as_in_ecs() {
 
 #[test]
 fn a_syntax_error_names_the_expected_token() {
-    for (text, said) in [
+    for (text, message) in [
         ("", "task:group, found the end"),
         ("zone == a", "task:group, found 'zone'"),
         ("attribute:a = b", "or =~, found '='"),
@@ -98,7 +98,7 @@ fn a_syntax_error_names_the_expected_token() {
         (&"a".repeat(2001), "2000 characters"),
     ] {
         let error = chooses(text).unwrap_err().to_string();
-        assert!(error.contains(said), "{text}: {error}");
+        assert!(error.contains(message), "{text}: {error}");
     }
 }
 
