@@ -19,7 +19,8 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, EncodeError> 
 
 /// Decodes the value at the start of `input`.
 ///
-/// Pass only data that a server has written, because `imbl` allocates a collection for the length that the input declares.
+/// `imbl` allocates a collection for the length that the input declares, so decode a snapshot with
+/// [`decode_state`](crate::state::encoding::decode_state), which checks the lengths first.
 ///
 /// # Errors
 /// Fails if the input is damaged or does not match the type.
