@@ -211,8 +211,14 @@ pub(crate) fn outcome(
         return Outcome::Passing;
     }
     let has_old_tasks = has_old_tasks(state, service);
-    let [own, site] = [&evidence.trial, &evidence.site]
-        .map(|trial| trial.judge(has_old_tasks, service.spec.rollout.analysis, now));
+    let analysis = service.spec.rollout.analysis;
+    let own = evidence.trial.judge(has_old_tasks, analysis, now);
+    // A completed deployment's tasks are never withheld, so the site gets no new control. An earlier one cannot rule out an outage.
+    let site = if has_old_tasks && service.is_retiring() {
+        Outcome::Passing
+    } else {
+        evidence.site.judge(has_old_tasks, analysis, now)
+    };
     let outcome = match (own, site) {
         (Outcome::Failed(_), _) | (_, Outcome::Passing) => own,
         (Outcome::Passing | Outcome::Undecided, Outcome::Failed(_) | Outcome::Undecided) => site,

@@ -1,9 +1,11 @@
 //! A deployment completes when its tasks have taken over, and the old ones stop afterwards.
 
+use std::time::Duration;
+
 use roadstead_core::Command;
 use roadstead_core::deployment::PassInputs as _;
 use roadstead_core::deployment::analysis::Rate;
-use roadstead_core::deployment::trial::Sample;
+use roadstead_core::deployment::trial::{Sample, Source};
 use roadstead_core::deployment::waits::Wait;
 use roadstead_core::health::{self, Health, Traffic};
 use roadstead_core::network::names::named_tasks;
@@ -110,6 +112,37 @@ fn an_open_page_keeps_the_old_tasks_but_not_their_names() {
         (verdict(&fleet), of_revision(&fleet, 1)),
         (Verdict::Succeeded, Vec::new())
     );
+}
+
+#[test]
+fn an_outage_of_the_site_after_completion_is_not_compared_with_an_earlier_control() {
+    let mut fleet = serving();
+    replace_with_open_page(&mut fleet);
+    let completed = web(&fleet).primary().id;
+
+    let errors = |count| Sample {
+        new: Rate { count, of: 50 },
+        ..Sample::default()
+    };
+    let control = Sample {
+        control: Rate { count: 0, of: 150 },
+        ..Sample::default()
+    };
+    let now = fleet.now;
+    let seconds_ago = |seconds| now.before(Duration::from_secs(seconds));
+    let site = &mut fleet.ids.1.site;
+    site.source = Source::Site;
+    // A short fault during the deployment caused a control period, and did not return with the new tasks.
+    site.add(errors(10), seconds_ago(30));
+    site.add(control, seconds_ago(25));
+    site.add(errors(0), seconds_ago(20));
+    for seconds in (0..6).rev() {
+        site.add(errors(50), seconds_ago(seconds));
+    }
+
+    monitor(&mut fleet);
+    assert_eq!(web(&fleet).primary().id, completed);
+    assert_eq!(verdict(&fleet), Verdict::Retiring(Wait::OpenPages));
 }
 
 #[test]
