@@ -39,6 +39,13 @@ impl ClusterState {
         Arns::new(self.home_region(), &self.identity.account)
     }
 
+    /// Returns a service event with its target group in the client's region. Other ARNs in it may be in real AWS, so they stay.
+    #[must_use]
+    pub fn localise_event(&self, message: &str) -> String {
+        let prefix = |region: &str| format!("(target-group arn:aws:elasticloadbalancing:{region}:");
+        message.replace(&prefix(self.home_region()), &prefix(&self.identity.region))
+    }
+
     /// Prepares the text of a policy for evaluation. Every region names the same resources, so a policy must apply in all of
     /// them: a client could otherwise evade a denial by signing for another region.
     #[must_use]
@@ -102,6 +109,23 @@ fn is_aws_region(name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::id::TargetGroupName;
+
+    #[test]
+    fn an_event_names_its_target_group_in_the_region_of_the_client() {
+        let event = |state: &ClusterState| {
+            let group = state.arns().target_group(&TargetGroupName::new("web"));
+            format!("(target-group {group}) due to (reason arn:aws:ssm:us-east-1:1:parameter/a)")
+        };
+        let mut state = ClusterState::default();
+        state.identity.region = "us-east-1".to_owned();
+        state.identity.any_region = true;
+        let stored = event(&state);
+
+        let view = Arc::new(state).seen_from("eu-west-1");
+        assert_ne!(event(&view), stored);
+        assert_eq!(view.localise_event(&stored), event(&view));
+    }
 
     #[test]
     fn only_a_control_plane_without_a_region_follows_a_real_region() {
