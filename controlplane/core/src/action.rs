@@ -15,14 +15,12 @@ mod trigger;
 pub mod why;
 
 use std::fmt::Debug;
-use std::sync::Arc;
 
-use imbl::OrdMap;
-use imbl::ordmap::DiffItem;
 use serde::{Deserialize, Serialize};
 
 use crate::display::short;
 use crate::id::{ClusterName, ContainerInstanceId, DeploymentId, ServiceName, TaskId};
+use crate::state::diff;
 use crate::wording::name_of;
 use crate::{ClusterState, Event, Timestamp};
 
@@ -96,11 +94,11 @@ pub fn of(
     let triggered = |event| trigger::changed(origin, before, after, event);
     let mut actions: Vec<Action> = events.iter().filter_map(triggered).collect();
     actions.extend(host_group::actions(origin, before, after, events));
-    for (old, new) in changes(&before.container_instances, &after.container_instances) {
+    for (old, new) in diff::updates(&before.container_instances, &after.container_instances) {
         actions.extend(instance::changed(origin, old, new));
     }
     let mut placements = placement::Placements::new(before);
-    for (old, new) in changes(&before.tasks, &after.tasks) {
+    for (old, new) in diff::updates(&before.tasks, &after.tasks) {
         let about = task::about(origin, new);
         let steps = match old {
             Some(old) if old.container_instance == new.container_instance => {
@@ -112,7 +110,7 @@ pub fn of(
         let to_action = |(kind, step)| about.saying(kind, format!("Task {name} {step}"));
         actions.extend(steps.into_iter().map(to_action));
     }
-    for (old, new) in changes(&before.services, &after.services) {
+    for (old, new) in diff::updates(&before.services, &after.services) {
         actions.extend(service::changed(origin, old, new));
     }
     if actions.is_empty() && origin.by.is_some() {
@@ -128,18 +126,6 @@ pub fn of(
         actions.extend(messages.map(|message| origin.saying(Kind::Other, message)));
     }
     actions
-}
-
-/// Returns added and changed entries as `(old, new)` pairs, skipping structure that the maps share.
-fn changes<'a, K: Ord, V: PartialEq>(
-    before: &'a OrdMap<K, Arc<V>>,
-    after: &'a OrdMap<K, Arc<V>>,
-) -> impl Iterator<Item = (Option<&'a V>, &'a V)> {
-    before.diff(after).filter_map(|change| match change {
-        DiffItem::Add(_, new) => Some((None, &**new)),
-        DiffItem::Update { old, new } => Some((Some(&**old.1), &**new.1)),
-        DiffItem::Remove(..) => None,
-    })
 }
 
 /// Turns the variant `SecretChanged` into `Secret changed`.

@@ -207,10 +207,7 @@ impl Automation {
 
     /// Returns whether the resource that contains it exists. `apply` calls this, so it parses no document.
     pub(crate) fn is_stored(&self, state: &ClusterState) -> bool {
-        let text = |kind, name: &str| {
-            let name = name.to_owned();
-            state.documents.get(&DocumentId { kind, name })
-        };
+        let text = |kind, name: &str| state.documents.get(&DocumentId::new(kind, name));
         match self {
             Self::Schedule(id) => state.schedules.contains_key(id),
             Self::RuleTarget { rule, target } => text(EventRule::KIND, rule)

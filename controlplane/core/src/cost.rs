@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use crate::ClusterState;
 use crate::id::{ClusterName, ServiceId};
 use crate::resources::Resources;
-use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::container_instance::ContainerInstance;
 use crate::state::task::Task;
 use crate::state::task_definition::{TaskDefinition, fargate};
 pub use spare::{NoSpare, spare, unplaced};
@@ -111,12 +111,7 @@ pub fn price(host: &ContainerInstance) -> Option<f64> {
 /// Returns the hosts that a cluster pays for.
 #[must_use]
 pub fn hosts<'a>(state: &'a ClusterState, cluster: &ClusterName) -> Vec<&'a ContainerInstance> {
-    let all = state
-        .container_instances
-        .values()
-        .map(AsRef::<ContainerInstance>::as_ref);
-    all.filter(|host| host.cluster == *cluster && host.status != InstanceStatus::Inactive)
-        .collect()
+    state.hosts_of(cluster).collect()
 }
 
 /// Returns the monthly cost, based on the currently running tasks.

@@ -99,10 +99,7 @@ pub fn has_security_group(state: &ClusterState, cluster: &ClusterName, id: &str)
         service.status != ServiceStatus::Inactive && groups.iter().any(|own| own == id)
     };
 
-    let first = ServiceId {
-        cluster: cluster.clone(),
-        service: ServiceName::new(""),
-    };
+    let first = ServiceId::new(cluster, ServiceName::new(""));
     let services = state.services.range(first..);
     security_group::find(state, id).is_ok_and(|group| group.is_some_and(is_given))
         || services

@@ -280,10 +280,7 @@ pub(crate) fn check_ceiling(state: &ClusterState, tasks: &[NewTask]) -> Result<(
     else {
         return Ok(());
     };
-    let id = ServiceId {
-        cluster: first.cluster.clone(),
-        service: of.name.clone(),
-    };
+    let id = ServiceId::new(&first.cluster, of.name.clone());
     if tasks
         .iter()
         .any(|task| task.cluster != first.cluster || task.service.as_ref() != Some(of))

@@ -3,13 +3,9 @@
 mod input;
 mod pattern;
 
-use std::sync::Arc;
-
-use imbl::OrdMap;
-use imbl::ordmap::DiffItem;
-
 pub use self::pattern::Pattern;
 use crate::state::container_instance::ContainerInstance;
+use crate::state::diff;
 use crate::state::service::{Deployment, RolloutState, Service};
 use crate::state::task::Task;
 use crate::{ClusterState, Timestamp};
@@ -82,15 +78,15 @@ pub fn changes<'a>(
     now: Timestamp,
 ) -> Vec<Change<'a>> {
     let mut changes = Vec::new();
-    for (old, new) in changed(&before.tasks, &after.tasks) {
+    for (old, new) in diff::updates(&before.tasks, &after.tasks) {
         let status = |task: &Task| (task.last_status, task.desired_status, task.health);
         changes.extend((old.map(status) != Some(status(new))).then_some(Change::Task(new)));
     }
-    for (old, new) in changed(&before.container_instances, &after.container_instances) {
+    for (old, new) in diff::updates(&before.container_instances, &after.container_instances) {
         let status = |host: &ContainerInstance| (host.status, host.agent_connected);
         changes.extend((old.map(status) != Some(status(new))).then_some(Change::Instance(new)));
     }
-    for (old, new) in changed(&before.services, &after.services) {
+    for (old, new) in diff::updates(&before.services, &after.services) {
         let was = |id| {
             old.and_then(|old| old.all_deployments(now).find(|(known, _)| known.id == id))
                 .map(|(known, _)| known.rollout_state)
@@ -114,19 +110,4 @@ pub fn changes<'a>(
         changes.extend(is_news.then_some(Change::Service(new)));
     }
     changes
-}
-
-/// Skips the parts that both maps share, so its time depends on the number of changes.
-fn changed<'a, K: Ord, V: PartialEq>(
-    before: &'a OrdMap<K, Arc<V>>,
-    after: &'a OrdMap<K, Arc<V>>,
-) -> impl Iterator<Item = (Option<&'a V>, &'a V)> {
-    before.diff(after).filter_map(|item| match item {
-        DiffItem::Add(_, new) => Some((None, &**new)),
-        DiffItem::Update {
-            old: (_, old),
-            new: (_, new),
-        } => Some((Some(&**old), &**new)),
-        DiffItem::Remove(..) => None,
-    })
 }

@@ -44,8 +44,7 @@ pub fn fitness(state: &ClusterState, service: &Service, task: &Task, now: Timest
 /// Returns whether a task is running, is meant to keep running, and passed its last reported checks.
 #[must_use]
 pub fn passes_checks(state: &ClusterState, service: &Service, task: &Task) -> bool {
-    task.desired_status == DesiredStatus::Running
-        && task.last_status == LastStatus::Running
+    task.is_running()
         && matches!(
             check_result(state, service, task),
             CheckResult::Healthy | CheckResult::Unchecked

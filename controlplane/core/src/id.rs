@@ -114,6 +114,13 @@ pub struct ServiceId {
     pub service: ServiceName,
 }
 
+impl ServiceId {
+    pub(crate) fn new(cluster: &ClusterName, service: ServiceName) -> Self {
+        let cluster = cluster.clone();
+        Self { cluster, service }
+    }
+}
+
 impl fmt::Display for ServiceId {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}/{}", self.cluster, self.service)

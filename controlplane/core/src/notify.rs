@@ -13,10 +13,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use imbl::OrdMap;
-use imbl::ordmap::DiffItem;
 
 use crate::health::{BACKUPS, Kind, Row, Server};
 use crate::id::ClusterName;
+use crate::state::diff;
 use crate::state::document::notification::{Alert, Channel, ChannelKind, Incident, Phase, Silence};
 use crate::state::document::{self, DocumentId, DocumentKind};
 use crate::{ClusterState, Command, Timestamp, arn, wildcard};
@@ -50,12 +50,8 @@ pub struct ParsedIncidents {
 impl ParsedIncidents {
     pub fn get(&mut self, state: &ClusterState) -> Arc<[Incident]> {
         let seen = std::mem::replace(&mut self.documents, state.documents.clone());
-        let has_changed = seen.diff(&state.documents).any(|item| {
-            let (DiffItem::Add(id, _)
-            | DiffItem::Update { new: (id, _), .. }
-            | DiffItem::Remove(id, _)) = item;
-            id.kind == DocumentKind::Incident
-        });
+        let has_changed =
+            diff::entries(&seen, &state.documents).any(|(id, _)| id.kind == DocumentKind::Incident);
         if has_changed {
             self.incidents = incidents(state).into();
         }

@@ -18,7 +18,7 @@ use crate::state::container_instance::InstanceStatus;
 use crate::state::service::{
     Activity, Counts, RolloutState, Service, ServiceStatus, ServiceUpdate,
 };
-use crate::state::task::{DesiredStatus, LastStatus, Task};
+use crate::state::task::{DesiredStatus, Task};
 use crate::{ClusterState, Command, Event, Rejection, Timestamp};
 
 /// The changes to simulate, all applied at the same time.
@@ -286,11 +286,7 @@ impl PlanSimulation<'_> {
 }
 
 fn running(state: &ClusterState, id: &ServiceId) -> usize {
-    let runs = |task: &Task| {
-        task.desired_status == DesiredStatus::Running
-            && task.last_status == LastStatus::Running
-            && hosts::is_reached(state, task)
-    };
+    let runs = |task: &Task| task.is_running() && hosts::is_reached(state, task);
     state.live_tasks_of(id).filter(|task| runs(task)).count()
 }
 

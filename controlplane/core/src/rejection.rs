@@ -224,6 +224,10 @@ impl Rejection {
         Self::new(Exception::ValidationError, message)
     }
 
+    pub(crate) fn limit_exceeded(message: impl Into<String>) -> Self {
+        Self::new(Exception::LimitExceeded, message)
+    }
+
     pub(crate) fn stale(message: impl Into<String>) -> Self {
         Self::new(Exception::Stale, message)
     }

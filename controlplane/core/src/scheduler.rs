@@ -86,9 +86,8 @@ impl Kind<'_> {
         match self {
             Self::Deployment(service, deployment) => {
                 let tasks = state.live_tasks_of(service);
-                let of = |task: &Task| task.service.as_ref().map(|of| of.deployment);
                 tasks
-                    .filter(|task| of(task) == Some(deployment))
+                    .filter(|task| task.deployment() == Some(deployment))
                     .for_each(|task| count(task));
             }
             Self::Group(group) => {

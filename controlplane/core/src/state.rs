@@ -11,6 +11,7 @@ pub mod certificate;
 pub mod cluster;
 pub mod command;
 pub mod container_instance;
+pub(crate) mod diff;
 pub mod document;
 pub mod encoding;
 pub mod environment_file;

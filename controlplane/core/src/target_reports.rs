@@ -15,7 +15,7 @@ use std::time::Duration;
 use crate::id::{NodeId, TargetGroupName, TaskId};
 use crate::network::names;
 use crate::state::service::Service;
-use crate::state::task::{DesiredStatus, LastStatus, TargetHealth, Task};
+use crate::state::task::{TargetHealth, Task};
 use crate::{ClusterState, Command, Timestamp, stopping, targets};
 
 /// Time for load balancers to report that they cut the remaining requests at the drain deadline. A load balancer that
@@ -73,9 +73,7 @@ pub fn judge(state: &ClusterState, reports: &Reports, now: Timestamp) -> Vec<Com
                         task: task.id.clone(),
                     });
                 }
-            } else if task.desired_status == DesiredStatus::Running
-                && task.last_status == LastStatus::Running
-            {
+            } else if task.is_running() {
                 let changed = |group| health(state, reports, group, task, now);
                 commands.extend(groups.filter_map(changed));
             }

@@ -7,13 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use imbl::ordmap::DiffItem;
-
 use crate::Timestamp;
 use crate::fitness::passes_checks;
 use crate::id::{DeploymentId, TargetGroupName, TaskId};
 use crate::resources::Protocol;
 use crate::state::ClusterState;
+use crate::state::diff;
 use crate::state::keys::SitePart;
 use crate::state::service::{GroupCheck, Service};
 use crate::state::target_group::TargetGroup;
@@ -70,12 +69,7 @@ pub fn changed_settings<'a>(
     before: &'a ClusterState,
     after: &'a ClusterState,
 ) -> impl Iterator<Item = &'a TargetGroupName> {
-    before.target_groups.diff(&after.target_groups).map(|item| {
-        let (DiffItem::Add(name, _)
-        | DiffItem::Update { new: (name, _), .. }
-        | DiffItem::Remove(name, _)) = item;
-        name
-    })
+    diff::entries(&before.target_groups, &after.target_groups).map(|(name, _)| name)
 }
 
 /// Returns the target groups whose services or tasks differ between two states.
@@ -88,12 +82,8 @@ pub fn changed_groups<'a>(
     let mut services = Vec::from_iter(changed.flat_map(|(old, new)| old.into_iter().chain(new)));
 
     if !after.target_groups.is_empty() {
-        services.extend(before.tasks.diff(&after.tasks).filter_map(|item| {
-            let (DiffItem::Add(_, task)
-            | DiffItem::Update { new: (_, task), .. }
-            | DiffItem::Remove(_, task)) = item;
-            after.service_of(task)
-        }));
+        let tasks = diff::entries(&before.tasks, &after.tasks);
+        services.extend(tasks.filter_map(|(_, task)| after.service_of(task)));
     }
     let services = BTreeMap::from_iter(
         services
@@ -211,7 +201,7 @@ pub fn targets_of(
                 .cloned(),
             draining_until: task.draining_until.filter(|_| !keeps_last),
             suspect: !instance.agent_connected,
-            deployment: task.service.as_ref().map(|service| service.deployment),
+            deployment: task.deployment(),
             zone: instance
                 .attribute("ecs.availability-zone")
                 .map(str::to_owned)
@@ -259,9 +249,7 @@ pub(crate) fn serves_while_stopping(
 }
 
 fn is_target(task: &Task) -> bool {
-    let serving =
-        task.desired_status == DesiredStatus::Running && task.last_status == LastStatus::Running;
-    serving || task.draining_until.is_some()
+    task.is_running() || task.draining_until.is_some()
 }
 
 impl ClusterState {

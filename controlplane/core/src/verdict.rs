@@ -231,11 +231,7 @@ fn telling_task(
     let tasks = state
         .live_tasks_of(service)
         .chain(state.stopped_tasks_of(service));
-    let own = tasks.filter(|task| {
-        task.service
-            .as_ref()
-            .is_some_and(|of| of.deployment == deployment)
-    });
+    let own = tasks.filter(|task| task.deployment() == Some(deployment));
     let best = own.max_by_key(|task| {
         let has_crashed = task.stop_code == Some(StopCode::EssentialContainerExited);
         (has_crashed, task.running_since.is_some(), task.created_at)

@@ -13,7 +13,7 @@ use crate::state::load_balancer::{Forward, Listener};
 use crate::state::service::{
     ALL_TRAFFIC, Activity, RolloutState, Service, ServiceLoadBalancer, ServiceStatus,
 };
-use crate::state::task::{DesiredStatus, LastStatus, Task};
+use crate::state::task::Task;
 
 /// The share of traffic, in permille, sent to the primary deployment's target groups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -33,11 +33,7 @@ pub fn shares(state: &ClusterState, service: &Service) -> Shares {
             test: ALL_TRAFFIC,
         };
     }
-    let serves = |task: &Arc<Task>| {
-        service.is_primary(task)
-            && task.desired_status == DesiredStatus::Running
-            && task.last_status == LastStatus::Running
-    };
+    let serves = |task: &Arc<Task>| service.is_primary(task) && task.is_running();
     let mut shares = Shares::default();
     // While none of the new tasks runs, the old ones take their share too.
     if primary.rollout_state == RolloutState::Failed

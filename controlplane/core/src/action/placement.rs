@@ -67,13 +67,12 @@ impl<'a> Placements<'a> {
 
 /// Summarizes the service's existing tasks at the time it started this one.
 fn need(state: &ClusterState, service: &Service, new: &Task) -> String {
-    let deployment = |task: &Task| task.service.as_ref().map(|of| of.deployment);
     let mut had: BTreeMap<&str, usize> = BTreeMap::new();
     for task in state.live_tasks_of(&service.id) {
         let on = state.container_instances.get(&task.container_instance);
         let condition = if task.desired_status == DesiredStatus::Stopped {
             "stopping"
-        } else if deployment(task) != deployment(new) {
+        } else if task.deployment() != new.deployment() {
             "of another deployment"
         } else if on.is_some_and(|on| on.status == InstanceStatus::Draining) {
             "on a draining instance"
@@ -107,15 +106,7 @@ fn need(state: &ClusterState, service: &Service, new: &Task) -> String {
 /// Reports how many instances had room, and groups the rejected ones by reason.
 fn choice(state: &ClusterState, task: &Task) -> Option<String> {
     let NoPlacement(ineligible) = ineligible(state, task)?;
-    let (all, cluster) = (
-        state.container_instances.values(),
-        state.host_cluster(&task.cluster),
-    );
-    let all = all
-        .filter(|instance| {
-            instance.cluster == *cluster && instance.status != InstanceStatus::Inactive
-        })
-        .count();
+    let all = state.hosts_of(state.host_cluster(&task.cluster)).count();
     if all == 1 {
         return Some("The cluster had no other instance.".to_owned());
     }

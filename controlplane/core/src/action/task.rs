@@ -7,7 +7,7 @@ pub(super) fn about(origin: &Action, task: &Task) -> Action {
     Action {
         cluster: Some(task.cluster.clone()),
         service: task.service.as_ref().map(|of| of.name.clone()),
-        deployment: task.service.as_ref().map(|of| of.deployment),
+        deployment: task.deployment(),
         task: Some(task.id.clone()),
         instance: Some(task.container_instance.clone()).filter(|id| !id.is_unplaced()),
         ..origin.clone()

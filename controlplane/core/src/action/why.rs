@@ -76,10 +76,7 @@ fn service_summary(state: &ClusterState, id: &ServiceId) -> Option<String> {
 fn is_unchecked(state: &ClusterState, service: &Service) -> bool {
     let primary = service.primary().id;
     state.live_tasks_of(&service.id).any(|task| {
-        task.service
-            .as_ref()
-            .is_some_and(|of| of.deployment == primary)
-            && healthy_by_time(state, service, task).is_some()
+        task.deployment() == Some(primary) && healthy_by_time(state, service, task).is_some()
     })
 }
 
@@ -107,10 +104,7 @@ impl Name {
     /// Returns all matching resources in a cluster.
     #[must_use]
     pub fn in_state(&self, state: &ClusterState, cluster: &ClusterName) -> BTreeSet<Subject> {
-        let id = ServiceId {
-            cluster: cluster.clone(),
-            service: ServiceName::new(&self.text),
-        };
+        let id = ServiceId::new(cluster, ServiceName::new(&self.text));
         let services = state
             .services
             .contains_key(&id)
@@ -311,13 +305,7 @@ impl Subject {
                     status(&task.last_status)
                 )
             }),
-            Self::Service(name) => service_summary(
-                state,
-                &ServiceId {
-                    cluster: cluster.clone(),
-                    service: name.clone(),
-                },
-            ),
+            Self::Service(name) => service_summary(state, &ServiceId::new(cluster, name.clone())),
             Self::Instance(id) => state.container_instances.get(id).map(|instance| {
                 let agent = if instance.agent_connected {
                     "connected"

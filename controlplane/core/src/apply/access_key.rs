@@ -26,10 +26,9 @@ impl ClusterState {
                 "UserName must have 1 to 64 letters, digits and _+=,.@-, not '{user}'."
             )));
         }
-        let of_user = self.documents.contains_key(&DocumentId {
-            kind: DocumentKind::User,
-            name: user.clone(),
-        });
+        let of_user = self
+            .documents
+            .contains_key(&DocumentId::new(DocumentKind::User, &user));
         if needs_user && !of_user {
             return Err(Rejection::new(
                 Exception::NoSuchEntity,
@@ -39,12 +38,9 @@ impl ClusterState {
         self.check_room_for(&secret, None)?;
         let own = self.access_keys.values().filter(|key| key.user == user);
         if own.count() >= MAX_KEYS_PER_USER || self.access_keys.len() >= MAX_ACCESS_KEYS {
-            return Err(Rejection::new(
-                Exception::LimitExceeded,
-                format!(
-                    "User {user} has {MAX_KEYS_PER_USER} access keys, or all users together have {MAX_ACCESS_KEYS}; delete some."
-                ),
-            ));
+            return Err(Rejection::limit_exceeded(format!(
+                "User {user} has {MAX_KEYS_PER_USER} access keys, or all users together have {MAX_ACCESS_KEYS}; delete some."
+            )));
         }
         let key = AccessKey {
             user,

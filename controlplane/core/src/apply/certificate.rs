@@ -55,12 +55,9 @@ impl ClusterState {
             return Err(certificate_not_found(&certificate.id));
         }
         if !known && self.certificates.len() >= MAX_CERTIFICATES {
-            return Err(Rejection::new(
-                Exception::LimitExceeded,
-                format!(
-                    "the limit of {MAX_CERTIFICATES} certificates has been reached; delete some"
-                ),
-            ));
+            return Err(Rejection::limit_exceeded(format!(
+                "the limit of {MAX_CERTIFICATES} certificates has been reached; delete some"
+            )));
         }
         let id = certificate.id.clone();
         if let Some(before) = self.certificates.get(&id) {
@@ -88,10 +85,10 @@ impl ClusterState {
             ));
         }
         self.certificates.remove(id);
-        self.documents.remove(&DocumentId {
-            kind: DocumentKind::CertificateOrder,
-            name: id.to_string(),
-        });
+        self.documents.remove(&DocumentId::new(
+            DocumentKind::CertificateOrder,
+            id.to_string(),
+        ));
         Ok(self.routing_changed())
     }
 }

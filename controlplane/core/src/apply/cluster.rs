@@ -5,7 +5,6 @@ use std::sync::Arc;
 use crate::id::ClusterName;
 use crate::state::ClusterState;
 use crate::state::cluster::Cluster;
-use crate::state::container_instance::InstanceStatus;
 use crate::state::document::{DocumentId, DocumentKind};
 use crate::state::service::{CapacityProvider, ServiceStatus, check_capacity};
 use crate::state::tag;
@@ -62,10 +61,7 @@ impl ClusterState {
             )));
         }
         let is_stored = |provider: &String| {
-            let id = DocumentId {
-                kind: DocumentKind::CapacityProvider,
-                name: provider.clone(),
-            };
+            let id = DocumentId::new(DocumentKind::CapacityProvider, provider);
             provider.starts_with("FARGATE") || self.documents.contains_key(&id)
         };
         if let Some(unknown) = providers.iter().find(|provider| !is_stored(provider)) {
@@ -134,10 +130,7 @@ impl ClusterState {
                 "The Cluster cannot be deleted while Services are active.",
             ));
         }
-        let has_instances = self.container_instances.values().any(|instance| {
-            in_cluster(&instance.cluster) && instance.status != InstanceStatus::Inactive
-        });
-        if has_instances {
+        if self.hosts_of(name).next().is_some() {
             return Err(Rejection::new(
                 Exception::ClusterContainsContainerInstancesException,
                 "The Cluster cannot be deleted while Container Instances are active or draining.",

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::state::ClusterState;
 use crate::state::document::{DocumentId, DocumentKind};
 use crate::state::service::scaling::service_of;
-use crate::{Event, Exception, Rejection};
+use crate::{Event, Rejection};
 
 const MAX_DOCUMENT_BYTES: usize = 64 * 1024;
 /// Holds a compressed template of 1 MiB.
@@ -53,13 +53,10 @@ impl ClusterState {
             && self.documents.len() >= limit
             && self.documents_of(id.kind).count() >= limit
         {
-            return Err(Rejection::new(
-                Exception::LimitExceeded,
-                format!(
-                    "Cannot create {}: the control plane has reached its limit of {limit} resources of type {:?}. Delete one first.",
-                    id.name, id.kind
-                ),
-            ));
+            return Err(Rejection::limit_exceeded(format!(
+                "Cannot create {}: the control plane has reached its limit of {limit} resources of type {:?}. Delete one first.",
+                id.name, id.kind
+            )));
         }
         let max_bytes = if id.kind.belongs_to_stacks() {
             MAX_STACK_DOCUMENT_BYTES
@@ -67,15 +64,12 @@ impl ClusterState {
             MAX_DOCUMENT_BYTES
         };
         if after.len() > max_bytes {
-            return Err(Rejection::new(
-                Exception::LimitExceeded,
-                format!(
-                    "Cannot store {:?} {}: it has {} bytes, and the limit is {max_bytes} bytes.",
-                    id.kind,
-                    id.name,
-                    after.len()
-                ),
-            ));
+            return Err(Rejection::limit_exceeded(format!(
+                "Cannot store {:?} {}: it has {} bytes, and the limit is {max_bytes} bytes.",
+                id.kind,
+                id.name,
+                after.len()
+            )));
         }
         self.documents.insert(id.clone(), Arc::from(after));
         Ok(self.document_changed(id))
@@ -112,7 +106,7 @@ impl ClusterState {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Command;
+    use crate::{Command, Exception};
 
     #[test]
     fn a_document_changes_only_if_its_previous_value_matches() {

@@ -6,7 +6,7 @@ use crate::state::ClusterState;
 use crate::state::environment_file::EnvironmentFile;
 use crate::state::limits::MAX_ENVIRONMENT_FILES;
 use crate::state::sealed::Sealed;
-use crate::{Event, Exception, Rejection, Timestamp};
+use crate::{Event, Rejection, Timestamp};
 
 /// A bucket's name, a slash and a key.
 const MAX_OBJECT_LENGTH: usize = 63 + 1 + 1024;
@@ -28,12 +28,9 @@ impl ClusterState {
         if self.environment_files.len() >= MAX_ENVIRONMENT_FILES
             && !self.environment_files.contains_key(&object)
         {
-            return Err(Rejection::new(
-                Exception::LimitExceeded,
-                format!(
-                    "The limit of {MAX_ENVIRONMENT_FILES} environment files has been reached; delete some."
-                ),
-            ));
+            return Err(Rejection::limit_exceeded(format!(
+                "The limit of {MAX_ENVIRONMENT_FILES} environment files has been reached; delete some."
+            )));
         }
         let file = EnvironmentFile {
             content,

@@ -61,7 +61,7 @@ impl ClusterState {
             return Ok(());
         }
         let message = format!("There are {MAX_LOG_GROUPS} log groups already; delete some.");
-        Err(Rejection::new(Exception::LimitExceeded, message))
+        Err(Rejection::limit_exceeded(message))
     }
 
     pub(super) fn create_log_group(

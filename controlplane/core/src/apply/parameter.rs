@@ -73,10 +73,9 @@ impl ClusterState {
             ));
         }
         if before.is_none() && self.parameters.len() >= MAX_PARAMETERS {
-            return Err(Rejection::new(
-                Exception::LimitExceeded,
-                format!("The limit of {MAX_PARAMETERS} parameters has been reached; delete some."),
-            ));
+            return Err(Rejection::limit_exceeded(format!(
+                "The limit of {MAX_PARAMETERS} parameters has been reached; delete some."
+            )));
         }
         let kind = new.kind.or(before.map(|before| before.kind));
         let known = before.map_or_else(DeclaredParameterSettings::default, |before| {

@@ -9,7 +9,7 @@ use crate::state::release::{
     Cause, Failure, Job, Kind, PlannedDeployment, Release, ReleaseId, Status, Verb,
 };
 use crate::state::service::{Deployment, RolloutState};
-use crate::{ClusterState, Event, Exception, Rejection, Timestamp};
+use crate::{ClusterState, Event, Rejection, Timestamp};
 
 /// For each project.
 const MAX_FINISHED: usize = 20;
@@ -159,7 +159,7 @@ impl ClusterState {
             let message = format!(
                 "{MAX_STORED} files are already being applied to this cluster. Wait until one has finished."
             );
-            return Err(Rejection::new(Exception::LimitExceeded, message));
+            return Err(Rejection::limit_exceeded(message));
         }
         let expired = expired(&earlier);
         let running = newest

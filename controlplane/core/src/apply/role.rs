@@ -19,10 +19,9 @@ impl ClusterState {
             ));
         }
         if self.roles.len() >= MAX_ROLES {
-            return Err(Rejection::new(
-                Exception::LimitExceeded,
-                format!("The limit of {MAX_ROLES} roles has been reached; delete some."),
-            ));
+            return Err(Rejection::limit_exceeded(format!(
+                "The limit of {MAX_ROLES} roles has been reached; delete some."
+            )));
         }
         self.roles.insert(name.clone(), Arc::new(role));
         Ok(vec![Event::RoleChanged(name)])

@@ -9,7 +9,7 @@ use crate::state::limits::MAX_SCHEDULES;
 use crate::state::schedule::{FailedRun, Run, Schedule, ScheduleId, ScheduledRun, outcome};
 use crate::state::task::Task;
 use crate::state::task_definition::validate::is_name;
-use crate::{Event, Exception, Rejection};
+use crate::{Event, Rejection};
 
 const MAX_RUNS: usize = 20;
 const MAX_NAME_LENGTH: usize = 64;
@@ -34,7 +34,7 @@ impl ClusterState {
             let text = format!(
                 "The limit is {MAX_SCHEDULES} schedules, with requests of at most {MAX_REQUEST_SIZE} bytes each."
             );
-            return Err(Rejection::new(Exception::LimitExceeded, text));
+            return Err(Rejection::limit_exceeded(text));
         }
         schedule.version = self.version;
         self.schedules.insert(id.clone(), Arc::new(schedule));

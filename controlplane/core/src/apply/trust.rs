@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::state::ClusterState;
 use crate::state::trust::{Predecessor, Revocation, Rotation, TrustChange};
-use crate::{Event, Exception, Rejection, Timestamp};
+use crate::{Event, Rejection, Timestamp};
 
 /// A revocation is kept for good, because an expired certificate can be readmitted.
 const MAX_REVOCATIONS: usize = 100_000;
@@ -48,7 +48,7 @@ impl ClusterState {
             TrustChange::Revoke { holder } => {
                 if self.trust.revocations.len() >= MAX_REVOCATIONS {
                     let text = format!("{MAX_REVOCATIONS} holders are revoked already.");
-                    return Err(Rejection::new(Exception::LimitExceeded, text));
+                    return Err(Rejection::limit_exceeded(text));
                 }
                 Ok(vec![self.revoke(holder, at)])
             }

@@ -145,7 +145,7 @@ fn overreaches(
                 .cloned()
                 .map(Overreach::Wildcard),
         );
-        let logins = actions(listener).filter_map(Action::login);
+        let logins = listener.actions().filter_map(Action::login);
         found.extend(logins.map(|login| {
             Overreach::Login(listener.id.clone(), serde_json::json!(login).to_string())
         }));
@@ -234,19 +234,9 @@ pub(super) fn target_groups<'a>(
     state: &'a ClusterState,
     balancer: &'a LoadBalancerName,
 ) -> impl Iterator<Item = &'a TargetGroupName> {
-    let forwards = state
+    state
         .listeners_of(balancer)
-        .flat_map(actions)
-        .flat_map(Action::forwards);
-    forwards.map(|forward| &forward.target_group)
-}
-
-fn actions(listener: &Listener) -> impl Iterator<Item = &Action> {
-    listener
-        .rules
-        .iter()
-        .map(|(_, rule)| &rule.action)
-        .chain([&listener.default])
+        .flat_map(Listener::target_groups)
 }
 
 fn actions_for_any_host(listener: &Listener) -> impl Iterator<Item = &Action> {

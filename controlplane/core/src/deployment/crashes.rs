@@ -70,10 +70,7 @@ pub fn of_deployment<'a>(
                 .is_none_or(|since| at.since(since) >= min_ready);
         let is_after_end =
             deployment.rollout_state == RolloutState::Completed && *at > deployment.updated_at;
-        task.service
-            .as_ref()
-            .is_some_and(|of| of.deployment == deployment.id)
-            && (was_ready || is_after_end)
+        task.deployment() == Some(deployment.id) && (was_ready || is_after_end)
     }));
     crashes.sort_by_key(|crash| crash.at);
     crashes

@@ -11,14 +11,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::pass::{Member, Pass};
-use super::{PassInputs, Rest, Step, conclude, new_task, steps};
+use super::{PassInputs, Rest, Step, conclude, new_task, steps, stop};
 use crate::fitness::Fitness;
 use crate::id::{ContainerInstanceId, TaskId};
 use crate::scheduler::daemon::DaemonScope;
 use crate::scheduler::{Ineligible, Kind, Scratch};
 use crate::state::container_instance::ContainerInstance;
-use crate::state::service::{RolloutState, Scheduling};
-use crate::state::task::{DesiredStatus, StopCode, Task};
+use crate::state::service::Scheduling;
+use crate::state::task::{DesiredStatus, Task};
 use crate::volumes::writers;
 use crate::wording::SCALING_ACTIVITY;
 use crate::{Command, Timestamp};
@@ -80,7 +80,7 @@ impl DaemonPass<'_, '_> {
             ..
         } = *self.pass;
         let (deployment, retry_at) = match (
-            self.has_failed() || self.pass.is_held(),
+            self.pass.failed() || self.pass.is_held(),
             self.pass.incumbent,
         ) {
             (false, _) => (service.primary(), service.retry_at),
@@ -144,7 +144,7 @@ impl DaemonPass<'_, '_> {
         let pass = self.pass;
         let primary = pass.service.primary();
         let definition = pass.state.task_definitions.get(&primary.task_definition);
-        let Some(definition) = definition.filter(|_| !self.has_failed() && !pass.is_held()) else {
+        let Some(definition) = definition.filter(|_| !self.pass.failed() && !pass.is_held()) else {
             return;
         };
         if pass.defers_stops || self.sleeps_until(self.baked_at()) {
@@ -159,12 +159,7 @@ impl DaemonPass<'_, '_> {
         };
         let serving = pass.members.iter().filter(|member| serves(member)).count();
         let mut spare = serving.saturating_sub(pass.floor);
-        let mut spare_healthy = pass
-            .members
-            .iter()
-            .filter(|member| member.healthy())
-            .count()
-            .saturating_sub(pass.floor);
+        let mut spare_healthy = pass.healthy().saturating_sub(pass.floor);
         let is_due = |member: &&Member<'_>| {
             !member.newest && !member.protected && !matches!(member.fitness, Fitness::Unhealthy(_))
         };
@@ -204,7 +199,7 @@ impl DaemonPass<'_, '_> {
     }
 
     fn stop_unhealthy(&mut self) {
-        if self.has_failed() && self.pass.incumbent.is_none() {
+        if self.pass.failed() && self.pass.incumbent.is_none() {
             // Nothing would take their place.
             return;
         }
@@ -225,9 +220,8 @@ impl DaemonPass<'_, '_> {
             }
             let instance = &state.container_instances[&task.container_instance];
             let is_old = task
-                .service
-                .as_ref()
-                .is_some_and(|of| of.deployment != service.primary().id);
+                .deployment()
+                .is_some_and(|id| id != service.primary().id);
             self.waits |= is_old && state.can_report_stop(task);
             if task.desired_status == DesiredStatus::Stopped {
                 continue;
@@ -296,10 +290,6 @@ impl DaemonPass<'_, '_> {
         }
     }
 
-    fn has_failed(&self) -> bool {
-        self.pass.service.primary().rollout_state == RolloutState::Failed
-    }
-
     /// Returns whether `time` is in the future, and if so schedules a pass for then.
     fn sleeps_until(&mut self, time: Option<Timestamp>) -> bool {
         let time = time.filter(|time| self.pass.now < *time);
@@ -327,17 +317,8 @@ impl DaemonPass<'_, '_> {
     fn finish(self, outside: &mut impl PassInputs) -> Step {
         let (service, at) = (self.pass.service, self.pass.now);
         let mut commands = self.commands;
-        let code = StopCode::ServiceSchedulerInitiated;
-        commands.extend(
-            self.stops
-                .into_iter()
-                .map(|(reason, tasks)| Command::StopTasks {
-                    tasks,
-                    code,
-                    reason,
-                    at,
-                }),
-        );
+        let stops = self.stops.into_iter();
+        commands.extend(stops.map(|(reason, tasks)| stop(reason, tasks, at)));
         let new_problem = self
             .problem
             .filter(|problem| service.problem.as_ref() != Some(problem));

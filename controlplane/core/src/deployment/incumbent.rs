@@ -12,7 +12,6 @@ use crate::fitness::Fitness;
 use crate::id::TaskId;
 use crate::state::ClusterState;
 use crate::state::service::{Deployment, RolloutState, Service, ServiceStatus};
-use crate::state::task::{DesiredStatus, LastStatus};
 use crate::volumes::downgrade;
 
 /// A number of tasks to start for one deployment.
@@ -56,12 +55,9 @@ fn most_proved<'a>(
     };
     let proved = |deployment: &&Deployment| service.completed.contains(&deployment.task_definition);
     let runs = |deployment: &&Deployment| {
-        state.live_tasks_of(&service.id).any(|task| {
-            let of = task.service.as_ref().map(|of| of.deployment);
-            of == Some(deployment.id)
-                && task.desired_status == DesiredStatus::Running
-                && task.last_status == LastStatus::Running
-        })
+        state
+            .live_tasks_of(&service.id)
+            .any(|task| task.deployment() == Some(deployment.id) && task.is_running())
     };
     let found = older.clone().find(completed);
     let found = found.or_else(|| older.clone().find(proved));
@@ -151,8 +147,9 @@ impl<'a> Pass<'a> {
             return BTreeSet::new();
         };
         let awaited = |member: &&Member<'a>| {
-            let of = member.task.service.as_ref().map(|of| of.deployment);
-            member.stands_in() && member.fitness == Fitness::Pending && of == Some(incumbent.id)
+            member.stands_in()
+                && member.fitness == Fitness::Pending
+                && member.task.deployment() == Some(incumbent.id)
         };
         let mut tasks: Vec<_> = self.members.iter().filter(awaited).collect();
         tasks.sort_by_key(|member| (!member.runs(), member.task.created_at, &member.task.id));

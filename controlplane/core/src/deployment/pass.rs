@@ -90,11 +90,7 @@ impl<'a> Pass<'a> {
     pub(super) fn new(state: &'a ClusterState, service: &'a Service, now: Timestamp) -> Self {
         let primary = service.primary().id;
         let reach = DaemonScope::for_service(state, service);
-        let is_old = |task: &Task| {
-            task.service
-                .as_ref()
-                .is_some_and(|of| of.deployment != primary)
-        };
+        let is_old = |task: &Task| task.deployment().is_some_and(|id| id != primary);
         let draining = |task: &Task| {
             let instance = state.container_instances.get(&task.container_instance);
             instance.is_none_or(|instance| instance.status != InstanceStatus::Active)
@@ -244,7 +240,7 @@ impl<'a> Pass<'a> {
         self.members.iter().filter(|member| member.stays()).count()
     }
 
-    fn healthy(&self) -> usize {
+    pub(super) fn healthy(&self) -> usize {
         self.members
             .iter()
             .filter(|member| member.healthy())

@@ -158,7 +158,5 @@ pub(super) fn adopt(waiting: &mut Vec<&Task>, deployment: DeploymentId, placed: 
 }
 
 fn belongs_to(task: &Task, deployment: DeploymentId) -> bool {
-    task.service
-        .as_ref()
-        .is_some_and(|service| service.deployment == deployment)
+    task.deployment() == Some(deployment)
 }

@@ -182,12 +182,7 @@ fn stops<'p, 'a>(pass: &'p Pass<'a>) -> (Vec<(&'p Member<'a>, String)>, Option<S
     let mut stops = Vec::new();
     let mut outgoing = Vec::new();
     for member in &pass.members {
-        let is_incumbent = member
-            .task
-            .service
-            .as_ref()
-            .map(|service| service.deployment)
-            == pass.incumbent.map(|old| old.id);
+        let is_incumbent = member.task.deployment() == pass.incumbent.map(|old| old.id);
         match &member.fitness {
             _ if !is_surplus(member)
                 && !pass.state.is_connected(&member.task.container_instance) => {}

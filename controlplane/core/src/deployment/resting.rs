@@ -13,6 +13,7 @@ use imbl::ordmap::DiffItem;
 use super::Rest;
 use crate::id::ServiceId;
 use crate::state::container_instance::ContainerInstance;
+use crate::state::diff;
 use crate::state::keys::ServiceKey;
 use crate::state::service::Service;
 use crate::{ClusterState, Timestamp};
@@ -171,16 +172,10 @@ fn changed_services(before: &ClusterState, after: &ClusterState) -> BTreeSet<Ser
             .filter(|service| service.id.cluster == *cluster);
         services.extend(daemons.map(|daemon| daemon.id.clone()));
     }
-    for item in before.services.diff(&after.services) {
-        let (DiffItem::Add(id, _)
-        | DiffItem::Update { new: (id, _), .. }
-        | DiffItem::Remove(id, _)) = item;
+    for (id, _) in diff::entries(&before.services, &after.services) {
         services.insert(id.clone());
     }
-    for item in before.tasks.diff(&after.tasks) {
-        let (DiffItem::Add(_, task)
-        | DiffItem::Update { new: (_, task), .. }
-        | DiffItem::Remove(_, task)) = item;
+    for (_, task) in diff::entries(&before.tasks, &after.tasks) {
         services.extend(task.service_id());
     }
     services

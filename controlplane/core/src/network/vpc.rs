@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ipnet::{IpNet, Ipv4Net};
 
 use crate::id::ClusterName;
-use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::container_instance::ContainerInstance;
 use crate::state::document::vpc::{
     NetworkAcl, PeeringConnection, PrefixList, Subnet, default_vpc_id,
 };
@@ -203,11 +203,9 @@ impl SubnetPlacement {
             return Self::default();
         }
         let cluster = state.host_cluster(cluster);
-        let has_host = state.container_instances.values().any(|host| {
-            host.cluster == *cluster
-                && host.status != InstanceStatus::Inactive
-                && zone(host).is_some_and(|zone| zones.contains(zone))
-        });
+        let has_host = state
+            .hosts_of(cluster)
+            .any(|host| zone(host).is_some_and(|zone| zones.contains(zone)));
         if !has_host {
             zones.clear();
         }

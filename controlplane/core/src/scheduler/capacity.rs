@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::id::ClusterName;
 use crate::scheduler::{Demand, Kind};
 use crate::state::ClusterState;
-use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::container_instance::ContainerInstance;
 use crate::state::document;
 use crate::state::document::capacity_provider::{self, AutoScalingGroupProvider, ManagedScaling};
 use crate::state::document::host_group::{HostGroup, Phase};
@@ -45,11 +45,7 @@ pub fn groups<'a>(
 pub fn has_hosts(state: &ClusterState, cluster: &ClusterName, group: &str) -> bool {
     let cluster = state.host_cluster(cluster);
     HostGroup::providers(state, cluster).any(|provider| provider == group)
-        || state.container_instances.values().any(|host| {
-            host.cluster == *cluster
-                && host.status != InstanceStatus::Inactive
-                && is_in(host, group)
-        })
+        || state.hosts_of(cluster).any(|host| is_in(host, group))
 }
 
 /// Returns which of these groups a host is in.

@@ -10,7 +10,7 @@ use crate::state::keys::ServiceKey;
 use crate::state::placement::Constraint;
 use crate::state::placement::query::groups_on;
 use crate::state::service::{Service, ServiceSpec, ServiceStatus};
-use crate::state::task::{DesiredStatus, HealthStatus, LastStatus, Task};
+use crate::state::task::{HealthStatus, Task};
 use crate::state::task_definition::Requirement;
 
 /// The set of instances that a daemon should run on.
@@ -120,7 +120,5 @@ pub(super) fn awaiting(state: &ClusterState) -> BTreeSet<&ContainerInstanceId> {
 fn is_up(state: &ClusterState, task: &Task) -> bool {
     let definition = state.task_definitions.get(&task.task_definition);
     let checked = definition.is_some_and(|definition| definition.is_checked());
-    task.desired_status == DesiredStatus::Running
-        && task.last_status == LastStatus::Running
-        && (!checked || task.health == HealthStatus::Healthy)
+    task.is_running() && (!checked || task.health == HealthStatus::Healthy)
 }

@@ -104,10 +104,7 @@ pub fn each<T: Document>(state: &ClusterState) -> impl Iterator<Item = (&str, Op
 }
 
 fn id<T: Document>(name: &str) -> DocumentId {
-    DocumentId {
-        kind: T::KIND,
-        name: name.to_owned(),
-    }
+    DocumentId::new(T::KIND, name)
 }
 
 fn read<T: Document>(name: &str, text: &str) -> Result<T, Rejection> {

@@ -4,7 +4,7 @@
 //! cluster: only that cluster lists it, drains it and runs daemons on it.
 
 use super::ClusterState;
-use super::container_instance::InstanceStatus;
+use super::container_instance::{ContainerInstance, InstanceStatus};
 use crate::id::ClusterName;
 use crate::state::document::host_group::HostGroup;
 
@@ -12,6 +12,19 @@ use crate::state::document::host_group::HostGroup;
 pub const DISK_ATTRIBUTE: &str = "roadstead.disk-gib";
 
 impl ClusterState {
+    /// Returns the hosts that are registered in a cluster, without those that it borrows.
+    pub(crate) fn hosts_of(
+        &self,
+        cluster: &ClusterName,
+    ) -> impl Iterator<Item = &ContainerInstance> {
+        let hosts = self
+            .container_instances
+            .values()
+            .map(AsRef::<ContainerInstance>::as_ref);
+        hosts
+            .filter(move |host| host.cluster == *cluster && host.status != InstanceStatus::Inactive)
+    }
+
     /// Returns the cluster whose hosts `cluster` is allowed to borrow, even while it has hosts of its own.
     #[must_use]
     pub fn pool_of(&self, cluster: &ClusterName) -> Option<&ClusterName> {
@@ -23,8 +36,7 @@ impl ClusterState {
     #[must_use]
     pub fn host_cluster<'a>(&'a self, cluster: &'a ClusterName) -> &'a ClusterName {
         let has_own_hosts = || {
-            let mut hosts = self.container_instances.values();
-            hosts.any(|host| host.cluster == *cluster && host.status != InstanceStatus::Inactive)
+            self.hosts_of(cluster).next().is_some()
                 || HostGroup::providers(self, cluster).next().is_some()
         };
         self.pool_of(cluster)

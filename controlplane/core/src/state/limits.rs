@@ -15,7 +15,7 @@ use super::keys::SecretKey;
 use super::settings::SettingChange;
 use crate::advice::{DELETE_PROJECT, DELETE_VOLUME, LARGEST_USERS};
 use crate::id::{SecretName, VolumeId};
-use crate::{Command, Exception, Rejection};
+use crate::{Command, Rejection};
 
 pub const MAX_PROJECTS: usize = 1_000;
 pub const MAX_PREVIEWS: usize = 2_000;
@@ -136,9 +136,7 @@ impl ClusterState {
                 format!("The limit of {MAX_SECRETS} secrets has been reached; delete some.")
             })
         };
-        message.map_or(Ok(()), |message| {
-            Err(Rejection::new(Exception::LimitExceeded, message))
-        })
+        message.map_or(Ok(()), |message| Err(Rejection::limit_exceeded(message)))
     }
 
     /// Checks that one more project, or one more preview, may be created.
@@ -164,10 +162,9 @@ impl ClusterState {
         {
             return Ok(());
         }
-        Err(Rejection::new(
-            Exception::LimitExceeded,
-            format!("The control plane has reached its limit of {limit} {noun}. {DELETE_PROJECT}"),
-        ))
+        Err(Rejection::limit_exceeded(format!(
+            "The control plane has reached its limit of {limit} {noun}. {DELETE_PROJECT}"
+        )))
     }
 
     /// Checks that those of the volumes that do not exist may be created.
@@ -194,13 +191,10 @@ impl ClusterState {
         if self.volumes.len() + new.len() <= MAX_VOLUMES {
             return Ok(());
         }
-        Err(Rejection::new(
-            Exception::LimitExceeded,
-            format!(
-                "Volume {} would exceed the control plane's limit of {MAX_VOLUMES} volumes. {DELETE_VOLUME}",
-                first.name
-            ),
-        ))
+        Err(Rejection::limit_exceeded(format!(
+            "Volume {} would exceed the control plane's limit of {MAX_VOLUMES} volumes. {DELETE_VOLUME}",
+            first.name
+        )))
     }
 
     pub(crate) fn enforce_project_limit(&self, document: &str) -> Result<(), Rejection> {

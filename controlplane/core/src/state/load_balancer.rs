@@ -147,9 +147,14 @@ impl Listener {
 
     /// Returns the target group of each forward action, with repetitions.
     pub fn target_groups(&self) -> impl Iterator<Item = &TargetGroupName> {
-        let rules = self.rules.iter().map(|(_, rule)| &rule.action);
-        let forwards = rules.chain([&self.default]).flat_map(Action::forwards);
+        let forwards = self.actions().flat_map(Action::forwards);
         forwards.map(|forward| &forward.target_group)
+    }
+
+    /// Returns the action of each rule, and then the default action.
+    pub(crate) fn actions(&self) -> impl Iterator<Item = &Action> {
+        let rules = self.rules.iter().map(|(_, rule)| &rule.action);
+        rules.chain([&self.default])
     }
 }
 

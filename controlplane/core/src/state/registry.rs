@@ -199,8 +199,5 @@ pub fn unknown_repository(name: &str) -> Rejection {
 }
 
 pub(crate) fn document(name: &str) -> DocumentId {
-    DocumentId {
-        kind: DocumentKind::Repository,
-        name: name.to_owned(),
-    }
+    DocumentId::new(DocumentKind::Repository, name)
 }

@@ -299,10 +299,7 @@ impl Release {
 impl ReleaseId {
     #[must_use]
     pub fn service(&self, name: &str) -> ServiceId {
-        ServiceId {
-            cluster: self.cluster.clone(),
-            service: ServiceName::new(name),
-        }
+        ServiceId::new(&self.cluster, ServiceName::new(name))
     }
 }
 

@@ -98,10 +98,9 @@ impl Role {
             ),
         ] {
             if length > max {
-                return Err(Rejection::new(
-                    Exception::LimitExceeded,
-                    format!("{what} of role {name} may have at most {max}, not {length}."),
-                ));
+                return Err(Rejection::limit_exceeded(format!(
+                    "{what} of role {name} may have at most {max}, not {length}."
+                )));
             }
         }
         tag::check(&self.tags)

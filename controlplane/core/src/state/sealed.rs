@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
 use super::limits::{MAX_SEALED_BYTES, MAX_UPLOADED_BYTES};
+use crate::Rejection;
 use crate::advice::LARGEST_USERS;
 use crate::id::SecretName;
-use crate::{Exception, Rejection};
 
 /// Matches Secrets Manager's limit.
 pub const MAX_VALUE_BYTES: usize = 64 * 1024;
@@ -51,7 +51,7 @@ impl ClusterState {
             let message = format!(
                 "Secrets, parameters and environment files are limited to 32 MiB in total. {LARGEST_USERS}"
             );
-            return Err(Rejection::new(Exception::LimitExceeded, message));
+            return Err(Rejection::limit_exceeded(message));
         }
         Ok(())
     }
@@ -72,7 +72,7 @@ impl ClusterState {
             let message = format!(
                 "The uploaded files of all projects are limited to 256 MiB in total. {LARGEST_USERS}"
             );
-            return Err(Rejection::new(Exception::LimitExceeded, message));
+            return Err(Rejection::limit_exceeded(message));
         }
         Ok(())
     }

@@ -171,13 +171,10 @@ impl Secret {
             self.stages.insert(PREVIOUS.to_owned(), before);
         }
         if self.stages.len() > MAX_STAGES {
-            return Err(Rejection::new(
-                Exception::LimitExceeded,
-                format!(
-                    "Secret {} may have at most {MAX_STAGES} stages; remove one.",
-                    self.name
-                ),
-            ));
+            return Err(Rejection::limit_exceeded(format!(
+                "Secret {} may have at most {MAX_STAGES} stages; remove one.",
+                self.name
+            )));
         }
         Ok(())
     }

@@ -419,8 +419,7 @@ impl Service {
 
     /// Returns whether a task belongs to the primary deployment.
     pub(crate) fn is_primary(&self, task: &Task) -> bool {
-        let of = task.service.as_ref();
-        of.is_some_and(|of| of.deployment == self.primary().id)
+        task.deployment().is_some_and(|id| id == self.primary().id)
     }
 
     /// Returns the minimum ready time of the deployment in progress. A rollback has none, because its revision has worked.

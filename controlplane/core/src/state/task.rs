@@ -252,14 +252,21 @@ impl Task {
         self.last_status == LastStatus::Stopped
     }
 
+    /// Returns whether the task has started, and nothing has requested its stop.
+    pub(crate) fn is_running(&self) -> bool {
+        self.desired_status == DesiredStatus::Running && self.last_status == LastStatus::Running
+    }
+
+    /// Returns the deployment that the task belongs to, unless it is a standalone task.
+    pub(crate) fn deployment(&self) -> Option<DeploymentId> {
+        self.service.as_ref().map(|service| service.deployment)
+    }
+
     /// Returns the service that the task belongs to.
     #[must_use]
     pub fn service_id(&self) -> Option<ServiceId> {
         let service = self.service.as_ref()?;
-        Some(ServiceId {
-            cluster: self.cluster.clone(),
-            service: service.name.clone(),
-        })
+        Some(ServiceId::new(&self.cluster, service.name.clone()))
     }
 
     /// Returns the desired status to send to the agent. A task is stopped only after it has drained.
@@ -338,10 +345,10 @@ impl Task {
 
 impl NewTask {
     pub(crate) fn service_id(&self) -> Option<ServiceId> {
-        Some(ServiceId {
-            cluster: self.cluster.clone(),
-            service: self.service.as_ref()?.name.clone(),
-        })
+        Some(ServiceId::new(
+            &self.cluster,
+            self.service.as_ref()?.name.clone(),
+        ))
     }
 }
 

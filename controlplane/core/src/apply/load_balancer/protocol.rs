@@ -29,9 +29,7 @@ impl ClusterState {
             ));
         }
         let rules = listener.rules.iter().map(|(_, rule)| rule);
-        let actions = rules.clone().map(|rule| &rule.action);
-        let actions = actions.chain([&listener.default]);
-        for action in actions.clone() {
+        for action in listener.actions() {
             for forward in action.forwards() {
                 let group = self.target_groups.get(&forward.target_group);
                 let protocol = group.map(|group| group.spec.protocol);
@@ -45,7 +43,7 @@ impl ClusterState {
             }
         }
         if !matches!(listener.protocol, ListenerProtocol::Https(_))
-            && actions.clone().any(|action| action.login().is_some())
+            && listener.actions().any(|action| action.login().is_some())
         {
             return Err(Rejection::validation(
                 "authenticate-oidc needs an HTTPS listener",
@@ -95,7 +93,7 @@ impl ClusterState {
                 }
             )
         };
-        if !actions.into_iter().all(plain) {
+        if !listener.actions().all(plain) {
             return Err(Rejection::validation(
                 "a TCP listener can only forward, without stickiness",
             ));

@@ -44,8 +44,7 @@ impl ClusterState {
         }
 
         let retired = self.live_tasks_of(id).filter(|_| retires);
-        let mut kept =
-            BTreeSet::from_iter(retired.filter_map(|task| Some(task.service.as_ref()?.deployment)));
+        let mut kept = BTreeSet::from_iter(retired.filter_map(|task| task.deployment()));
         kept.insert(deployment);
         if versions::affects_routes(self, service) {
             // Load balancers stop judging the versions, or telling them apart.

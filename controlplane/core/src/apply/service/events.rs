@@ -26,10 +26,7 @@ impl ClusterState {
         let Some((Some(of), _)) = started.first() else {
             return;
         };
-        let id = ServiceId {
-            cluster: cluster.clone(),
-            service: of.name.clone(),
-        };
+        let id = ServiceId::new(cluster, of.name.clone());
         let tasks: Vec<TaskId> = started.iter().map(|(_, task)| task.clone()).collect();
         let message = format!("has started {} tasks: {}.", tasks.len(), listed(&tasks));
         self.tell(&id, &message, at);

@@ -242,7 +242,7 @@ impl ClusterState {
             spec.settings.check()?;
         }
         let mut events = vec![Event::ServiceUpdated(id.clone())];
-        let of = |task: &Arc<Task>| task.service.as_ref().map(|of| of.deployment);
+        let of = |task: &Arc<Task>| task.deployment();
         let with_tasks: BTreeSet<_> = self.live_tasks_of(id).filter_map(of).collect();
         let newest = service.primary().id;
         let source = incumbent_of_next(self, service).map(|deployment| deployment.id);

@@ -1,16 +1,14 @@
 //! Records the ports that a service's revisions listen on.
 
 use crate::ClusterState;
-use crate::state::task::{DesiredStatus, LastStatus, Task};
+use crate::state::task::Task;
 
 impl ClusterState {
     pub(in crate::apply) fn note_ports(&mut self, task: &Task) {
-        let serves = task.desired_status == DesiredStatus::Running
-            && task.last_status == LastStatus::Running;
         let Some(report) = task
             .ports
             .as_ref()
-            .filter(|report| serves && report.awaited.is_empty())
+            .filter(|report| task.is_running() && report.awaited.is_empty())
         else {
             return;
         };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::id::ServiceId;
 use crate::state::ClusterState;
 use crate::state::document::{DocumentId, DocumentKind};
-use crate::state::service::scaling::{ActivityEnd, ScalingActivity, ScalingChange, runs};
+use crate::state::service::scaling::{ActivityEnd, ScalingActivity, ScalingChange};
 use crate::state::service::{RolloutState, Service};
 use crate::{Event, Rejection, Timestamp};
 
@@ -18,10 +18,7 @@ impl ClusterState {
         change: ScalingChange,
     ) -> Result<Vec<Event>, Rejection> {
         let ScalingChange { from, to, at, .. } = change;
-        let target = DocumentId {
-            kind: DocumentKind::ScalableTarget,
-            name: format!("service/{id}"),
-        };
+        let target = DocumentId::new(DocumentKind::ScalableTarget, format!("service/{id}"));
         let may_scale = |service: &&Arc<Service>| {
             let deploys = service.primary().rollout_state == RolloutState::InProgress;
             let must_wait = deploys && to < from && change.base.is_some();
@@ -41,7 +38,7 @@ impl ClusterState {
         service.steady = false;
         if !self
             .live_tasks_of(&id)
-            .any(|task| service.is_primary(task) && runs(task))
+            .any(|task| service.is_primary(task) && task.is_running())
         {
             // Only an older revision can provide the added capacity.
             let replaces = &mut service.deployments[0].replaces;

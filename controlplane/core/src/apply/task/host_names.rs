@@ -69,10 +69,7 @@ impl ClusterState {
     fn free_host_name(&self, task: &Task, keepers: &[Keeper]) -> Option<&str> {
         let own = &task.service.as_ref()?.name;
         let is_deleted = |name: &HostName| {
-            let id = ServiceId {
-                cluster: task.cluster.clone(),
-                service: name.service.clone(),
-            };
+            let id = ServiceId::new(&task.cluster, name.service.clone());
             self.services
                 .get(&id)
                 .is_none_or(|service| service.status != ServiceStatus::Active)

@@ -10,7 +10,7 @@ use crate::state::release::ProjectId;
 use crate::state::secret::{CURRENT, Secret};
 use crate::state::volume::VolumeFiles;
 use crate::state::volume::trash::{DeletedProject, DeletedVolume};
-use crate::{ClusterState, Event, Exception, Rejection, Timestamp};
+use crate::{ClusterState, Event, Rejection, Timestamp};
 
 impl ClusterState {
     pub(super) fn delete_volume(
@@ -31,12 +31,9 @@ impl ClusterState {
             return Err(Rejection::client(obstacle));
         }
         if self.storage.deleted.len() >= MAX_VOLUMES {
-            return Err(Rejection::new(
-                Exception::LimitExceeded,
-                format!(
-                    "The control plane keeps at most {MAX_VOLUMES} deleted volumes. {PURGE_VOLUMES}"
-                ),
-            ));
+            return Err(Rejection::limit_exceeded(format!(
+                "The control plane keeps at most {MAX_VOLUMES} deleted volumes. {PURGE_VOLUMES}"
+            )));
         }
         let repositories = self
             .repositories_of(&id)

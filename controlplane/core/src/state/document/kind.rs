@@ -98,6 +98,13 @@ pub struct DocumentId {
     pub name: String,
 }
 
+impl DocumentId {
+    pub(crate) fn new(kind: DocumentKind, name: impl Into<String>) -> Self {
+        let name = name.into();
+        Self { kind, name }
+    }
+}
+
 impl ClusterState {
     /// Returns the names and the texts of all documents of this kind.
     pub fn documents_of(&self, kind: DocumentKind) -> impl Iterator<Item = (&str, &str)> {

@@ -141,14 +141,10 @@ impl Condition {
     }
 
     fn values(&self) -> usize {
-        match self {
-            Self::QueryString(parameters) => parameters.len(),
-            Self::HostHeader(values)
-            | Self::PathPattern(values)
-            | Self::HttpHeader { values, .. }
-            | Self::HttpRequestMethod(values)
-            | Self::Regex { values, .. }
-            | Self::SourceIp(values) => values.len(),
+        if let Self::QueryString(parameters) = self {
+            parameters.len()
+        } else {
+            self.texts().len()
         }
     }
 

@@ -31,11 +31,7 @@ impl ClusterState {
         transport: Protocol,
         port: u16,
     ) -> Result<(), Rejection> {
-        let instances = self.container_instances.values();
-        let shared = instances.filter(|instance| {
-            instance.status != InstanceStatus::Inactive && self.has_load_balancer(instance)
-        });
-        for instance in shared {
+        for instance in self.instances_with_load_balancer() {
             if let Some(task) = self
                 .live_tasks_on(&instance.id)
                 .find(|task| has(task, (transport, port)))
@@ -55,11 +51,18 @@ impl ClusterState {
 
     /// Returns the addresses of container instances whose hosts run a load balancer.
     pub fn load_balancer_addresses(&self) -> impl Iterator<Item = &str> {
-        let instances = self.container_instances.values();
-        let shared = instances.filter(|instance| {
+        self.instances_with_load_balancer()
+            .map(|instance| instance.address.as_str())
+    }
+
+    fn instances_with_load_balancer(&self) -> impl Iterator<Item = &ContainerInstance> {
+        let instances = self
+            .container_instances
+            .values()
+            .map(AsRef::<ContainerInstance>::as_ref);
+        instances.filter(|instance| {
             instance.status != InstanceStatus::Inactive && self.has_load_balancer(instance)
-        });
-        shared.map(|instance| instance.address.as_str())
+        })
     }
 
     fn has_load_balancer(&self, instance: &ContainerInstance) -> bool {

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Exception, Rejection};
+use crate::Rejection;
 
 const MAX_NAMES: usize = 50;
 const MAX_ATTRIBUTES: usize = 50;
@@ -50,12 +50,9 @@ impl LoadBalancerSettings {
             || self.attributes.len() > MAX_ATTRIBUTES
             || texts.any(|text| text.len() > MAX_SETTING_LENGTH)
         {
-            return Err(Rejection::new(
-                Exception::LimitExceeded,
-                format!(
-                    "A load balancer may have {MAX_NAMES} subnets and security groups, and {MAX_ATTRIBUTES} attributes."
-                ),
-            ));
+            return Err(Rejection::limit_exceeded(format!(
+                "A load balancer may have {MAX_NAMES} subnets and security groups, and {MAX_ATTRIBUTES} attributes."
+            )));
         }
         let is_unusable = |address: &IpAddr| address.is_unspecified() || address.is_multicast();
         if self.addresses.len() > MAX_ADDRESSES || self.addresses.iter().any(is_unusable) {

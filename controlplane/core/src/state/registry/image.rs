@@ -349,6 +349,6 @@ impl Edit<'_> {
             "Repository {} has {max} {what} already; delete some, or give it a lifecycle policy.",
             self.name
         );
-        Err(Rejection::new(Exception::LimitExceeded, message))
+        Err(Rejection::limit_exceeded(message))
     }
 }

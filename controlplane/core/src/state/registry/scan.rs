@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{Edit, Registry};
 use crate::advice::IMPORT_ADVISORIES;
 use crate::state::registry::Digest;
-use crate::{Exception, Rejection, Timestamp};
+use crate::{Rejection, Timestamp};
 
 const MAX_RELEASES: usize = 1_000;
 
@@ -149,7 +149,7 @@ impl Registry {
         }
         if self.advisories.len() > MAX_RELEASES {
             let message = format!("There may be advisories for {MAX_RELEASES} releases at most.");
-            return Err(Rejection::new(Exception::LimitExceeded, message));
+            return Err(Rejection::limit_exceeded(message));
         }
         Ok(())
     }

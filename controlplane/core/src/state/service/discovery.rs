@@ -102,7 +102,7 @@ impl Service {
     /// Returns the Service Connect configuration of a task's deployment, so that changes roll out with the tasks.
     #[must_use]
     pub fn service_connect_of(&self, task: &Task) -> Option<&ServiceConnect> {
-        let own = task.service.as_ref()?.deployment;
+        let own = task.deployment()?;
         let deployment = self
             .deployments
             .iter()

@@ -90,7 +90,7 @@ impl Service {
         reason: String,
         at: Timestamp,
     ) {
-        let of = task.service.as_ref().map(|of| of.deployment);
+        let of = task.deployment();
         let mut deployments = self.deployments.iter_mut();
         if let Some(deployment) = deployments.find(|deployment| Some(deployment.id) == of) {
             let more = u32::from(counts && deployment.withheld != Some(Withheld::Dependencies));

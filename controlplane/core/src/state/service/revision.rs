@@ -78,7 +78,7 @@ pub enum Withheld {
 
 impl Service {
     pub(crate) fn deployment_of(&self, task: &Task) -> Option<&Deployment> {
-        let id = task.service.as_ref()?.deployment;
+        let id = task.deployment()?;
         self.deployments
             .iter()
             .find(|deployment| deployment.id == id)

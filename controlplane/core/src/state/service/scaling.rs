@@ -12,7 +12,6 @@ use super::{Service, ServiceStatus};
 use crate::Timestamp;
 use crate::id::{ClusterName, ServiceId, ServiceName};
 use crate::state::ClusterState;
-use crate::state::task::{DesiredStatus, LastStatus, Task};
 
 /// The activities of one service, newest first.
 pub type ScalingActivities = VecDeque<ScalingActivity>;
@@ -86,14 +85,10 @@ impl ClusterState {
         }
         let tasks = self.live_tasks_of(id);
         let reached = if change.to > change.from {
-            tasks.filter(|task| runs(task)).count() >= change.to as usize
+            tasks.filter(|task| task.is_running()).count() >= change.to as usize
         } else {
             tasks.count() <= change.to as usize
         };
         reached.then_some(ActivityEnd::Successful)
     }
-}
-
-pub(crate) fn runs(task: &Task) -> bool {
-    task.desired_status == DesiredStatus::Running && task.last_status == LastStatus::Running
 }
