@@ -21,6 +21,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::Serialize;
+use strum::IntoStaticStr;
 
 use crate::advice::Step;
 use crate::id::{ClusterName, ContainerInstanceId, ServiceId, TaskId};
@@ -57,13 +58,15 @@ pub enum Health {
 }
 
 /// The resource type of a row.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, IntoStaticStr)]
 #[serde(rename_all = "camelCase")]
+#[strum(serialize_all = "lowercase")]
 pub enum Kind {
     Service,
     Task,
     Instance,
     Server,
+    #[strum(serialize = "load balancer")]
     LoadBalancer,
     Certificate,
     Alarm,
@@ -72,26 +75,14 @@ pub enum Kind {
     Volume,
     Stack,
     /// A control plane component, such as the registry.
+    #[strum(serialize = "control plane")]
     ControlPlane,
 }
 
 impl Kind {
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Service => "service",
-            Self::Task => "task",
-            Self::Instance => "instance",
-            Self::Server => "server",
-            Self::LoadBalancer => "load balancer",
-            Self::Certificate => "certificate",
-            Self::Alarm => "alarm",
-            Self::Schedule => "schedule",
-            Self::Backup => "backup",
-            Self::Volume => "volume",
-            Self::Stack => "stack",
-            Self::ControlPlane => "control plane",
-        }
+        self.into()
     }
 }
 

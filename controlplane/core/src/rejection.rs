@@ -1,9 +1,10 @@
 //! Errors for rejected commands.
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 /// An AWS error code. Clients match on these.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
 pub enum Exception {
     ClientException,
     InvalidParameterException,
@@ -26,11 +27,13 @@ pub enum Exception {
     TooManyRules,
     TooManyCertificates,
     CertificateNotFound,
+    #[strum(serialize = "LimitExceededException")]
     LimitExceeded,
     OperationNotPermitted,
     ResourceInUse,
     ValidationError,
     /// Internal: a control loop decided on outdated state, and its next pass decides again.
+    #[strum(serialize = "ServerException")]
     Stale,
     ConflictException,
     ResourceNotFoundException,
@@ -60,58 +63,7 @@ impl Exception {
     /// Returns the error code as sent on the wire.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::ClientException => "ClientException",
-            Self::InvalidParameterException => "InvalidParameterException",
-            Self::ClusterNotFoundException => "ClusterNotFoundException",
-            Self::ClusterContainsServicesException => "ClusterContainsServicesException",
-            Self::ClusterContainsContainerInstancesException => {
-                "ClusterContainsContainerInstancesException"
-            }
-            Self::ClusterContainsTasksException => "ClusterContainsTasksException",
-            Self::ServiceNotFoundException => "ServiceNotFoundException",
-            Self::ServiceNotActiveException => "ServiceNotActiveException",
-            Self::DaemonNotFoundException => "DaemonNotFoundException",
-            Self::DaemonNotActiveException => "DaemonNotActiveException",
-            Self::ServiceDeploymentNotFoundException => "ServiceDeploymentNotFoundException",
-            Self::LoadBalancerNotFound => "LoadBalancerNotFound",
-            Self::TargetGroupNotFound => "TargetGroupNotFound",
-            Self::ListenerNotFound => "ListenerNotFound",
-            Self::RuleNotFound => "RuleNotFound",
-            Self::DuplicateLoadBalancerName => "DuplicateLoadBalancerName",
-            Self::DuplicateTargetGroupName => "DuplicateTargetGroupName",
-            Self::DuplicateListener => "DuplicateListener",
-            Self::PriorityInUse => "PriorityInUse",
-            Self::TooManyRules => "TooManyRules",
-            Self::TooManyCertificates => "TooManyCertificates",
-            Self::CertificateNotFound => "CertificateNotFound",
-            Self::LimitExceeded => "LimitExceededException",
-            Self::OperationNotPermitted => "OperationNotPermitted",
-            Self::ResourceInUse => "ResourceInUse",
-            Self::ValidationError => "ValidationError",
-            Self::Stale => "ServerException",
-            Self::ConflictException => "ConflictException",
-            Self::ResourceNotFoundException => "ResourceNotFoundException",
-            Self::ResourceExistsException => "ResourceExistsException",
-            Self::ParameterNotFound => "ParameterNotFound",
-            Self::ParameterAlreadyExists => "ParameterAlreadyExists",
-            Self::NoSuchEntity => "NoSuchEntity",
-            Self::EntityAlreadyExists => "EntityAlreadyExists",
-            Self::DeleteConflict => "DeleteConflict",
-            Self::MalformedPolicyDocument => "MalformedPolicyDocument",
-            Self::ResourceAlreadyExistsException => "ResourceAlreadyExistsException",
-            Self::InvalidRequestException => "InvalidRequestException",
-            Self::RepositoryNotFoundException => "RepositoryNotFoundException",
-            Self::RepositoryNotEmptyException => "RepositoryNotEmptyException",
-            Self::ImageNotFoundException => "ImageNotFoundException",
-            Self::ImageTagAlreadyExistsException => "ImageTagAlreadyExistsException",
-            Self::ImageReferencedByManifestList => "ImageReferencedByManifestList",
-            Self::ReferencedImagesNotFoundException => "ReferencedImagesNotFoundException",
-            Self::LayersNotFoundException => "LayersNotFoundException",
-            Self::UploadNotFoundException => "UploadNotFoundException",
-            Self::InvalidLayerException => "InvalidLayerException",
-            Self::InvalidLayerPartException => "InvalidLayerPartException",
-        }
+        self.into()
     }
 }
 

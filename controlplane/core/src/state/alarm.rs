@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use super::ClusterState;
 use crate::Timestamp;
@@ -11,7 +12,8 @@ use crate::id::ServiceId;
 const MAX_HISTORY: usize = 30;
 const MAX_CALLS: usize = 20;
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
+#[strum(serialize_all = "SCREAMING_SNAKE_CASE")]
 pub enum AlarmState {
     Ok,
     Alarm,
@@ -23,11 +25,7 @@ impl AlarmState {
     /// Returns the state's name in CloudWatch.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Ok => "OK",
-            Self::Alarm => "ALARM",
-            Self::InsufficientData => "INSUFFICIENT_DATA",
-        }
+        self.into()
     }
 }
 

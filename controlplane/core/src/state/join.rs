@@ -3,13 +3,15 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use super::ClusterState;
 use crate::Timestamp;
 use crate::id::{ClusterName, JoinTokenId};
 
 /// The role that a certificate grants its holder.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Role {
     /// A member of the control plane.
     Server,
@@ -33,13 +35,7 @@ impl Role {
     /// Returns the name used in certificates and on the command line.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Server => "server",
-            Self::Agent => "agent",
-            Self::LoadBalancer => "load-balancer",
-            Self::Operator => "operator",
-            Self::User => "user",
-        }
+        self.into()
     }
 
     /// Returns the name that identifies the holder in a certificate with this role.

@@ -1,6 +1,7 @@
 //! The three priorities, which decide who yields when a task has no room.
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use super::ClusterState;
 use super::document::project::{self, Project};
@@ -14,7 +15,8 @@ use crate::{Rejection, Timestamp};
 /// the permission check.
 pub const LABEL: &str = "roadstead.priority";
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub enum Priority {
     Low,
     #[default]
@@ -33,11 +35,7 @@ pub enum LowPriority {
 impl Priority {
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Low => "low",
-            Self::Normal => "normal",
-            Self::Critical => "critical",
-        }
+        self.into()
     }
 
     #[must_use]

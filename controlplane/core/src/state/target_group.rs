@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use crate::id::TargetGroupName;
 use crate::{Exception, Rejection};
@@ -34,7 +35,8 @@ pub struct TargetHealthCheck {
 }
 
 /// How requests are spread over the targets of a group.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum Algorithm {
     #[default]
     RoundRobin,
@@ -52,11 +54,7 @@ impl Algorithm {
     /// Returns ELB's name for the algorithm.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::RoundRobin => "round_robin",
-            Self::LeastOutstandingRequests => "least_outstanding_requests",
-            Self::WeightedRandom => "weighted_random",
-        }
+        self.into()
     }
 }
 

@@ -3,13 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use super::{Document, DocumentKind};
 use crate::Timestamp;
 use crate::id::{ClusterName, ContainerInstanceId, TaskId};
 use crate::state::sealed::Sealed;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub enum ChannelKind {
     Slack,
     Mail,
@@ -30,13 +32,7 @@ impl ChannelKind {
 
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Slack => "slack",
-            Self::Mail => "mail",
-            Self::PagerDuty => "pagerduty",
-            Self::Webhook => "webhook",
-            Self::Heartbeat => "heartbeat",
-        }
+        self.into()
     }
 }
 
@@ -71,7 +67,20 @@ impl Document for Silence {
     const KIND: DocumentKind = DocumentKind::Silence;
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    Default,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    IntoStaticStr,
+)]
+#[strum(serialize_all = "lowercase")]
 pub enum Phase {
     #[default]
     Degraded,
@@ -82,11 +91,7 @@ pub enum Phase {
 impl Phase {
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Degraded => "degraded",
-            Self::Down => "down",
-            Self::Resolved => "resolved",
-        }
+        self.into()
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use crate::Rejection;
 use crate::state::sealed::Sealed;
@@ -39,7 +40,8 @@ pub struct Login {
     pub orders: [i32; 2],
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub enum OnUnauthenticated {
     Authenticate,
     Allow,
@@ -51,11 +53,7 @@ impl OnUnauthenticated {
 
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Authenticate => "authenticate",
-            Self::Allow => "allow",
-            Self::Deny => "deny",
-        }
+        self.into()
     }
 }
 

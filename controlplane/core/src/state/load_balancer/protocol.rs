@@ -1,6 +1,7 @@
 //! Listener protocols and TLS settings.
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use super::Listener;
 use crate::id::CertificateId;
@@ -19,7 +20,8 @@ pub struct Tls {
 }
 
 /// The protocol between a listener and its clients.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
+#[strum(serialize_all = "SCREAMING_SNAKE_CASE")]
 pub enum ListenerProtocol {
     #[default]
     Http,
@@ -36,14 +38,7 @@ impl ListenerProtocol {
     /// Returns ELB's name for the protocol.
     #[must_use]
     pub fn name(&self) -> &'static str {
-        match self {
-            Self::Http => "HTTP",
-            Self::Https(_) => "HTTPS",
-            Self::Tcp => "TCP",
-            Self::Tls(_) => "TLS",
-            Self::Udp => "UDP",
-            Self::TcpUdp => "TCP_UDP",
-        }
+        self.into()
     }
 
     #[must_use]

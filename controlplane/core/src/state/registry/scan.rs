@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use super::{Edit, Registry};
 use crate::advice::IMPORT_ADVISORIES;
@@ -13,7 +14,10 @@ use crate::{Rejection, Timestamp};
 const MAX_RELEASES: usize = 1_000;
 
 /// ECR's severity levels for findings.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, IntoStaticStr,
+)]
+#[strum(serialize_all = "UPPERCASE")]
 pub enum Severity {
     Undefined,
     Informational,
@@ -54,14 +58,7 @@ impl Severity {
     /// Returns ECR's name.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Undefined => "UNDEFINED",
-            Self::Informational => "INFORMATIONAL",
-            Self::Low => "LOW",
-            Self::Medium => "MEDIUM",
-            Self::High => "HIGH",
-            Self::Critical => "CRITICAL",
-        }
+        self.into()
     }
 }
 

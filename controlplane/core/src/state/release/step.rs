@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use crate::id::{DeploymentId, ServiceName, TargetGroupName, TaskDefinitionId, TaskId};
 use crate::state::sealed::Sealed;
@@ -108,7 +109,8 @@ pub struct Difference {
     pub to: Option<String>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub enum Verb {
     Create,
     Register,
@@ -124,15 +126,7 @@ pub enum Verb {
 impl Verb {
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Create => "create",
-            Self::Register => "register",
-            Self::Run => "run",
-            Self::Change => "change",
-            Self::Delete => "delete",
-            Self::Keep => "keep",
-            Self::Impossible => "impossible",
-        }
+        self.into()
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use crate::Rejection;
 
@@ -15,7 +16,10 @@ pub struct EfsSettings {
 }
 
 /// An admin's statement about a protection that Roadstead does not provide itself.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, IntoStaticStr,
+)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Assumption {
     EncryptedStorage,
     EncryptedNetwork,
@@ -27,12 +31,7 @@ pub enum Assumption {
 impl Assumption {
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::EncryptedStorage => "encrypted-storage",
-            Self::EncryptedNetwork => "encrypted-network",
-            Self::BackedUp => "backed-up",
-            Self::TrustedUsers => "trusted-users",
-        }
+        self.into()
     }
 
     pub fn parse(name: &str) -> Result<Self, Rejection> {

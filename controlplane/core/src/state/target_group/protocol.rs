@@ -1,11 +1,13 @@
 //! Target and health check protocols.
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use crate::resources::Protocol;
 
 /// The protocol used to reach a group's targets.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
+#[strum(serialize_all = "SCREAMING_SNAKE_CASE")]
 pub enum TargetProtocol {
     #[default]
     Http,
@@ -20,13 +22,7 @@ impl TargetProtocol {
     /// Returns ELB's name for the protocol.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Http => "HTTP",
-            Self::Tcp => "TCP",
-            Self::Https => "HTTPS",
-            Self::Udp => "UDP",
-            Self::TcpUdp => "TCP_UDP",
-        }
+        self.into()
     }
 
     #[must_use]
@@ -71,7 +67,8 @@ impl ProxyProtocol {
 }
 
 /// The HTTP version that a group's targets use.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
+#[strum(serialize_all = "UPPERCASE")]
 pub enum ProtocolVersion {
     #[default]
     Http1,
@@ -85,15 +82,12 @@ impl ProtocolVersion {
     /// Returns ELB's name for the version.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Http1 => "HTTP1",
-            Self::Http2 => "HTTP2",
-            Self::Grpc => "GRPC",
-        }
+        self.into()
     }
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
+#[strum(serialize_all = "UPPERCASE")]
 pub enum HealthCheckProtocol {
     /// Uses the target's HTTP version.
     #[default]
@@ -109,10 +103,6 @@ impl HealthCheckProtocol {
     /// Returns ELB's name for the protocol.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Http => "HTTP",
-            Self::Https => "HTTPS",
-            Self::Tcp => "TCP",
-        }
+        self.into()
     }
 }

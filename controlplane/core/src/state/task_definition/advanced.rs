@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use super::validate::refuse;
 use super::{IpcMode, LinuxParameters, MountPoint, NetworkMode, NewTaskDefinition, VolumeFrom};
@@ -66,7 +67,8 @@ pub struct HostEntry {
 }
 
 /// The state that a dependency must reach before the dependent container starts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
+#[strum(serialize_all = "UPPERCASE")]
 pub enum ContainerCondition {
     Start,
     Complete,
@@ -78,12 +80,7 @@ impl ContainerCondition {
     /// Returns ECS's name for the condition.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Start => "START",
-            Self::Complete => "COMPLETE",
-            Self::Success => "SUCCESS",
-            Self::Healthy => "HEALTHY",
-        }
+        self.into()
     }
 }
 

@@ -8,6 +8,7 @@
 //! A job can fail in any phase. A volume changes its files only in the command that ends its job, so a failed job loses nothing.
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use super::VolumeFiles;
 use super::repository::{RepositoryId, Store};
@@ -37,7 +38,8 @@ pub struct Job {
     pub has_format_13: bool,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub enum JobKind {
     Snapshot(Store),
     Prune,
@@ -77,14 +79,7 @@ pub enum Phase {
 impl JobKind {
     #[must_use]
     pub fn name(&self) -> &'static str {
-        match self {
-            Self::Snapshot(_) => "snapshot",
-            Self::Prune => "prune",
-            Self::Move { .. } => "move",
-            Self::Restore => "restore",
-            Self::Failover { .. } => "failover",
-            Self::Drill => "drill",
-        }
+        self.into()
     }
 }
 
