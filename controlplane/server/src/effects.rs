@@ -181,7 +181,9 @@ fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(
         }
         Command::SetAlarmState { name, .. } => {
             let alarms = roadstead_core::scaling::alarm_rule::all(state)?;
-            let set = alarms.iter().filter(|alarm| alarm.said.alarm_name == *name);
+            let set = alarms
+                .iter()
+                .filter(|alarm| alarm.definition.alarm_name == *name);
             set.flat_map(services_changed_by)
                 .map(|service| to_update(state, &service))
                 .collect()

@@ -30,7 +30,7 @@ pub(crate) fn to_proto(state: &ClusterState, service: &Service) -> ecs::Service 
     let event = |event: &ServiceEvent| ecs::ServiceEvent {
         id: Some(event.id.clone()),
         created_at: Some(seconds(event.at)),
-        message: Some(event.message.clone()),
+        message: Some(state.localise_event(&event.message)),
     };
     let deployments = service.deployments.iter().enumerate();
     let (running, pending) = counts(state, service, None);

@@ -94,7 +94,7 @@ async fn put(api: &Api, mut request: PutMetricAlarmRequest) -> Result<Nothing, A
     }
     validation::check(&request)?;
     let current = document::find::<Alarm>(&*api.read().await?, &name)?;
-    let current = current.map(|alarm| alarm.said).unwrap_or_default();
+    let current = current.map(|alarm| alarm.definition).unwrap_or_default();
     Box::pin(call_url::seal(api, &mut request, current)).await?;
     let given = Tags::from(std::mem::take(&mut request.tags)).checked()?;
     let put = document::change(api, &name, |state, known: Option<Alarm>| {
@@ -102,7 +102,7 @@ async fn put(api: &Api, mut request: PutMetricAlarmRequest) -> Result<Nothing, A
         // An existing alarm keeps its tags. TagResource changes them.
         let tags = known.map_or_else(|| given.clone(), |known| known.tags);
         Ok(Some(Alarm {
-            said: request.clone(),
+            definition: request.clone(),
             changed_at: clock::now(),
             tags,
         }))
@@ -125,7 +125,7 @@ struct DescribeAlarmsRequest {
 #[serde(rename_all = "PascalCase")]
 struct MetricAlarm {
     #[serde(flatten)]
-    said: PutMetricAlarmRequest,
+    definition: PutMetricAlarmRequest,
     alarm_arn: String,
     alarm_configuration_updated_timestamp: f64,
     state_value: &'static str,
@@ -141,7 +141,7 @@ async fn describe(api: &Api, request: DescribeAlarmsRequest) -> Result<Value, Ap
     let (names, prefix) = (&request.alarm_names, &request.alarm_name_prefix);
     let alarms = all(&state)?.into_iter();
     let alarms = alarms.filter(|alarm| {
-        let name = &alarm.said.alarm_name;
+        let name = &alarm.definition.alarm_name;
         let begins = prefix
             .as_ref()
             .is_none_or(|prefix| name.starts_with(prefix));
@@ -150,14 +150,14 @@ async fn describe(api: &Api, request: DescribeAlarmsRequest) -> Result<Value, Ap
     });
     let alarms = alarms.map(|alarm| {
         let at = seconds(alarm.changed_at);
-        let actions_enabled = Some(alarm.said.actions_enabled.unwrap_or(true));
-        let status = state.alarms.get(&alarm.said.alarm_name);
+        let actions_enabled = Some(alarm.definition.actions_enabled.unwrap_or(true));
+        let status = state.alarms.get(&alarm.definition.alarm_name);
         MetricAlarm {
-            state_value: state.alarm_state(&alarm.said.alarm_name).name(),
-            alarm_arn: arn(&state, &alarm.said.alarm_name),
-            said: PutMetricAlarmRequest {
+            state_value: state.alarm_state(&alarm.definition.alarm_name).name(),
+            alarm_arn: arn(&state, &alarm.definition.alarm_name),
+            definition: PutMetricAlarmRequest {
                 actions_enabled,
-                ..alarm.said
+                ..alarm.definition
             },
             alarm_configuration_updated_timestamp: at,
             state_reason: status
@@ -172,7 +172,7 @@ async fn describe(api: &Api, request: DescribeAlarmsRequest) -> Result<Value, Ap
     let mut metric_alarms: Vec<_> = alarms.collect();
     let next_token = keep_page(&mut metric_alarms, &request)?;
     for alarm in &mut metric_alarms {
-        call_url::describe(api, &mut alarm.said).await;
+        call_url::describe(api, &mut alarm.definition).await;
     }
     Ok(without_nulls(json!({
         "MetricAlarms": metric_alarms,
@@ -190,12 +190,12 @@ fn keep_page(
     if request.max_records.is_none() && request.next_token.is_none() {
         return Ok(None);
     }
-    alarms.sort_by(|left, right| left.said.alarm_name.cmp(&right.said.alarm_name));
+    alarms.sort_by(|left, right| left.definition.alarm_name.cmp(&right.definition.alarm_name));
     if let Some(token) = &request.next_token {
         let last = token.strip_prefix(TOKEN_PREFIX).ok_or_else(|| {
             Rejection::validation("NextToken is not valid; list again from the beginning")
         })?;
-        alarms.retain(|alarm| alarm.said.alarm_name.as_str() > last);
+        alarms.retain(|alarm| alarm.definition.alarm_name.as_str() > last);
     }
     let Some(size) = request.max_records else {
         return Ok(None);
@@ -209,7 +209,7 @@ fn keep_page(
     let has_more = alarms.len() > size;
     alarms.truncate(size);
     let last = alarms.last().filter(|_| has_more);
-    Ok(last.map(|alarm| format!("{TOKEN_PREFIX}{}", alarm.said.alarm_name)))
+    Ok(last.map(|alarm| format!("{TOKEN_PREFIX}{}", alarm.definition.alarm_name)))
 }
 
 #[derive(Debug, Default, Deserialize)]

@@ -16,13 +16,13 @@ impl Notifier {
     /// Returns false if the call has to be tried again.
     pub(in crate::notify) async fn publish_alarm(&self, name: String, call: AlarmCall) -> bool {
         let state = self.store.newest();
-        let Ok(Some(Alarm { said, .. })) = document::find(&state, &name) else {
+        let Ok(Some(Alarm { definition, .. })) = document::find(&state, &name) else {
             return false;
         };
         let (arn, region) = (alarm::arn(&state, &name), &state.identity.region);
         let subject = format!("{}: \"{name:.60}\" in {region}", call.transition.to.name());
         let content =
-            json!({"Subject": subject, "Message": message(&state, &said, &call).to_string()});
+            json!({"Subject": subject, "Message": message(&state, &definition, &call).to_string()});
         let mut failure = None;
         let outcome = match self
             .publish_from(

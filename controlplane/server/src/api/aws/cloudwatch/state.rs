@@ -55,7 +55,9 @@ pub(super) async fn set(api: &Api, request: SetAlarmStateRequest) -> Result<Noth
             r#"StateReasonData must be JSON such as {{"recentDatapoints": [80]}}: {error}"#
         ))
     })?;
-    let alarm = find(&*api.read().await?, &request.alarm_name)?.said.rule();
+    let alarm = find(&*api.read().await?, &request.alarm_name)?
+        .definition
+        .rule();
     let set = api.change(|state| {
         Ok(alarm.command(Transition {
             from: state.alarm_state(&alarm.name),
@@ -90,7 +92,7 @@ async fn switch(api: &Api, names: &[String], enabled: bool) -> Result<Nothing, A
             check_owner(state, name)?;
             // AWS ignores unknown alarm names.
             if let Some(alarm) = &mut known {
-                alarm.said.actions_enabled = Some(enabled);
+                alarm.definition.actions_enabled = Some(enabled);
             }
             Ok(known)
         });
