@@ -166,9 +166,9 @@ fn omitted_if(
     let qualified = format!("{}.{}", message.name(), field.name());
     let is_listed = |name: &&str| [field.name(), &qualified].contains(name);
     // Clients expect a response's lists to be present even when empty. Tags are included only on request.
-    let is_asked_for = message.name().ends_with("Response") && field.name() != "tags";
+    let is_in_response = message.name().ends_with("Response") && field.name() != "tags";
     match field.label() {
-        Label::Repeated if is_asked_for && !is_map(message, field) => None,
+        Label::Repeated if is_in_response && !is_map(message, field) => None,
         Label::Repeated if case == Case::Camel && ALWAYS_SENT.iter().any(is_listed) => None,
         Label::Repeated if is_map(message, field) => Some("std::collections::BTreeMap::is_empty"),
         Label::Repeated => Some("Vec::is_empty"),

@@ -55,8 +55,8 @@ pub async fn once(
     };
     let mut failure = Ok(IDLE_INTERVAL);
     for server in &servers {
-        let asked = timeout(DEADLINE, Box::pin(ask(server, &known, request.clone()))).await;
-        match asked.unwrap_or_else(|_| Err(Status::unavailable("the request timed out"))) {
+        let attempt = timeout(DEADLINE, Box::pin(ask(server, &known, request.clone()))).await;
+        match attempt.unwrap_or_else(|_| Err(Status::unavailable("the request timed out"))) {
             Ok(answer) => {
                 control_plane.learn_servers(&answer.servers);
                 let renewed = Credentials {

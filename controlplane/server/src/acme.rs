@@ -151,20 +151,20 @@ impl Orders {
             .split_first()
             .ok_or("the authority has sent no certificate")?;
         let (leaf, rest) = (pem::encode(leaf), pem::encode_many(rest));
-        let said = certificate::read(
+        let parsed = certificate::read(
             leaf.as_bytes(),
             key,
             rest.as_bytes(),
             &crypto::provider(),
             now,
         )?;
-        let not_after = said.not_after;
+        let not_after = parsed.not_after;
         let sealed = self.sealing.seal(&sealing::certificate(id), key).await?;
         let import = Command::ImportCertificate {
-            certificate: said.with_key(id.clone(), sealed, now),
+            certificate: parsed.with_key(id.clone(), sealed, now),
             replaces: true,
         };
-        self.store.command(import).await.map_err(told)?;
+        self.store.command(import).await.map_err(api_failure)?;
         Ok(not_after)
     }
 
@@ -176,7 +176,7 @@ impl Orders {
     ) -> Result<Arc<ClusterState>, Failure> {
         let name = order.certificate.as_str();
         let changed = document::change(&self.store, name, |_, known| Ok(known.map(&change)));
-        changed.await.map_err(told)
+        changed.await.map_err(api_failure)
     }
 }
 
@@ -212,6 +212,6 @@ fn method(state: &ClusterState, order: &Order) -> Result<Method, String> {
     })
 }
 
-fn told(refusal: ApiError) -> Failure {
+fn api_failure(refusal: ApiError) -> Failure {
     Status::from(refusal).message().into()
 }

@@ -108,7 +108,7 @@ pub(crate) fn read(
     }
     let (not_before, not_after) = (leaf.validity.not_before, leaf.validity.not_after);
     let moment = |seconds: i64| Timestamp(seconds.saturating_mul(1000));
-    let said = ParsedCertificate {
+    let details = ParsedCertificate {
         chain: pem(&all),
         domains,
         subject: leaf.subject.to_string(),
@@ -116,13 +116,13 @@ pub(crate) fn read(
         not_before: moment(not_before.timestamp()),
         not_after: moment(not_after.timestamp()),
     };
-    if now < said.not_before {
+    if now < details.not_before {
         return Err(CertificateError::Early(not_before.to_string()));
     }
-    if now >= said.not_after {
+    if now >= details.not_after {
         return Err(CertificateError::Expired(not_after.to_string()));
     }
-    Ok(said)
+    Ok(details)
 }
 
 fn certificates(
@@ -256,7 +256,7 @@ mod tests {
     }
 
     /// Parses a certificate with the clock at 100 hours after the epoch.
-    fn said(
+    fn read_text(
         certificate: &str,
         key: &str,
         chain: &str,
@@ -271,7 +271,7 @@ mod tests {
     fn a_sound_certificate_says_its_domains_and_dates() {
         let (ca, issuer) = authority();
         let own = leaf(&issuer, &["Shop.example", "*.shop.example"], (99, 200));
-        let read = said(&own.certificate, &own.key, &ca.certificate).unwrap();
+        let read = read_text(&own.certificate, &own.key, &ca.certificate).unwrap();
         assert_eq!(read.domains, ["shop.example", "*.shop.example"]);
         assert_eq!(read.not_after, Timestamp(200 * 3600 * 1000));
         assert_eq!(read.issuer, "CN=test ca");
@@ -285,7 +285,7 @@ mod tests {
         let own = leaf(&issuer, &["a.example"], (99, 200));
         let combined = format!("{}{}", own.key, own.certificate);
         let chain = format!("{}{}", ca.certificate, own.key);
-        let read = said(&combined, &own.key, &chain).unwrap();
+        let read = read_text(&combined, &own.key, &chain).unwrap();
         assert!(!read.chain.contains("PRIVATE KEY"), "{}", read.chain);
         let provider = Arc::new(roadstead_client::crypto::provider());
         let authority = read_authority(&format!("{}{}", ca.certificate, ca.key), &provider);
@@ -303,8 +303,9 @@ mod tests {
         let other = leaf(&issuer, &["b.example"], (99, 200));
         let both = format!("{}{}", own.certificate, other.certificate);
         let nameless = leaf(&issuer, &[], (99, 200));
-        let refused =
-            |certificate: &str, key: &str, chain: &str| said(certificate, key, chain).unwrap_err();
+        let refused = |certificate: &str, key: &str, chain: &str| {
+            read_text(certificate, key, chain).unwrap_err()
+        };
         assert_eq!(refused("no", &own.key, ""), Pem("certificate"));
         assert_eq!(
             refused(&own.certificate, &own.key, "no"),

@@ -96,7 +96,7 @@ impl Hosts {
             waiting.retain(|_, answer| !answer.is_closed());
             waiting.insert(request_id.clone(), answer);
         }
-        let asked = async {
+        let exchange = async {
             let order = Order {
                 request_id,
                 kind: Some(kind),
@@ -110,7 +110,7 @@ impl Hosts {
                 () = attending.ended.cancelled() => None,
             }
         };
-        let answer = timeout(deadline, asked)
+        let answer = timeout(deadline, exchange)
             .await
             .ok()
             .flatten()

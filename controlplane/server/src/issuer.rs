@@ -224,8 +224,10 @@ async fn fetch(issuer: &str) -> Result<KeySet, Failure> {
 /// Fetches an issuer's discovery document.
 pub(crate) async fn configuration<T: DeserializeOwned>(issuer: &str) -> Result<T, String> {
     let url = format!("https://{issuer}/.well-known/openid-configuration");
-    let asked = async { read(client()?.get(url).send().await?.error_for_status()?).await };
-    asked.await.map_err(|error: Failure| with_causes(&*error))
+    let exchange = async { read(client()?.get(url).send().await?.error_for_status()?).await };
+    exchange
+        .await
+        .map_err(|error: Failure| with_causes(&*error))
 }
 
 /// Reads a user's claims from a UserInfo endpoint.
@@ -251,7 +253,7 @@ pub(crate) async fn post<T: DeserializeOwned>(
     client_id: &str,
     secret: Option<&str>,
 ) -> Result<T, String> {
-    let asked = async {
+    let exchange = async {
         let client = client()?;
         let mut body: Value = read(
             oauth::with_secret_in_form(client.post(url), form, client_id, secret)
@@ -271,7 +273,9 @@ pub(crate) async fn post<T: DeserializeOwned>(
         }
         Ok(serde_json::from_value(body)?)
     };
-    asked.await.map_err(|error: Failure| with_causes(&*error))
+    exchange
+        .await
+        .map_err(|error: Failure| with_causes(&*error))
 }
 
 fn client() -> reqwest::Result<reqwest::Client> {

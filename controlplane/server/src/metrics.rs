@@ -34,7 +34,7 @@ pub(crate) use usage::UsageRelay;
 /// Seconds between two samples.
 pub(crate) const INTERVAL: u64 = Tier::SECONDS.step;
 /// Maximum agents queried concurrently. More responses at once would delay their heartbeats.
-const ASKED_AT_ONCE: usize = 256;
+const MAX_CONCURRENT_QUERIES: usize = 256;
 /// Seconds between flushes of in-memory samples to files.
 const FLUSH_INTERVAL_SECONDS: u64 = 600;
 /// Storage limit, above which the oldest points are deleted.
@@ -145,12 +145,12 @@ impl Metrics {
             .values()
             .filter(|instance| instance.agent_connected);
         let connected: Vec<_> = connected.map(|instance| instance.id.clone()).collect();
-        let asked = connected.into_iter().map(|instance| async move {
+        let queries = connected.into_iter().map(|instance| async move {
             let usage = self.usage.ask(leader_term, &instance).await;
             let usage = usage.inspect_err(|reason| debug!(%instance, reason, "no sample"));
             Some((instance, usage.ok()?))
         });
-        let answers = stream::iter(asked).buffer_unordered(ASKED_AT_ONCE);
+        let answers = stream::iter(queries).buffer_unordered(MAX_CONCURRENT_QUERIES);
         let hosts = answers.filter_map(std::future::ready).collect().await;
         let sampled = self.write(move |_| {
             (

@@ -39,7 +39,7 @@ pub(crate) fn problems(state: &ClusterState) -> Vec<String> {
 
 /// Lists the task network's problems, among them those of `shared_ports`.
 pub(crate) fn problems_with(state: &ClusterState, shared_ports: Vec<String>) -> Vec<String> {
-    told(
+    with_service_problems(
         state,
         [
             SecurityGroups::listener_problems(state),
@@ -80,14 +80,14 @@ pub(crate) fn problems_of(
             )
         }
     };
-    told(
+    with_service_problems(
         state,
         problems::of_hosts(state, |id| hosts.contains(id)),
         service.into_iter().map(AsRef::as_ref),
     )
 }
 
-fn told<'a>(
+fn with_service_problems<'a>(
     state: &ClusterState,
     mut problems: Vec<String>,
     services: impl Iterator<Item = &'a Service>,

@@ -41,7 +41,7 @@ const WRITERS: usize = 256;
 #[derive(Debug)]
 pub(crate) struct Presence {
     inner: Mutex<Inner>,
-    pub(crate) turn_asked: Notify,
+    pub(crate) turn_requests: Notify,
     writers: Semaphore,
 }
 
@@ -117,7 +117,7 @@ impl Presence {
     pub(crate) fn new() -> Self {
         Self {
             inner: Mutex::default(),
-            turn_asked: Notify::new(),
+            turn_requests: Notify::new(),
             writers: Semaphore::new(WRITERS),
         }
     }
@@ -166,7 +166,7 @@ impl Presence {
     /// Queues an agent for a task update. Sessions are woken in FIFO order.
     pub(crate) fn queue_task_update(&self, id: &ContainerInstanceId) {
         self.inner.lock().to_tell.push(id);
-        self.turn_asked.notify_one();
+        self.turn_requests.notify_one();
     }
 
     /// Returns the agent whose turn it is, and wakes its session if it has one.

@@ -254,8 +254,8 @@ impl Sealing {
     async fn fetch(&self, member: &Endpoint, fingerprint: &str) -> Result<Vec<u8>, Status> {
         let mut client = self.node.client(member)?;
         let fingerprint = fingerprint.to_owned();
-        let asked = client.get_sealing_key(GetSealingKeyRequest { fingerprint });
-        Ok(in_time(asked).await?.into_inner().key)
+        let response = client.get_sealing_key(GetSealingKeyRequest { fingerprint });
+        Ok(in_time(response).await?.into_inner().key)
     }
 
     async fn give(&self, member: &Endpoint, key: &Key) -> Result<(), Status> {

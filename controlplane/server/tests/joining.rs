@@ -348,24 +348,27 @@ async fn a_token_is_good_for_its_role_its_time_and_until_it_is_deleted() {
         let joined = server.join(token, applicant).await;
         joined.expect_err("the token is refused")
     };
-    let said = refused(&token, Applicant::Agent(AGENT.to_owned())).await;
-    assert!(said.contains("for role operator, not for agent"), "{said}");
-    let said = refused(&token, Applicant::Operator("No Label".to_owned())).await;
-    assert!(said.contains("`No Label`"), "{said}");
+    let message = refused(&token, Applicant::Agent(AGENT.to_owned())).await;
+    assert!(
+        message.contains("for role operator, not for agent"),
+        "{message}"
+    );
+    let message = refused(&token, Applicant::Operator("No Label".to_owned())).await;
+    assert!(message.contains("`No Label`"), "{message}");
     let guessed = Token {
         secret: "0".repeat(32),
         ..token.clone()
     };
-    let said = refused(&guessed, operator()).await;
-    assert!(said.contains("not valid"), "{said}");
+    let message = refused(&guessed, operator()).await;
+    assert!(message.contains("not valid"), "{message}");
     let stranger = Token {
         authority_digest: [7; 32],
         ..token.clone()
     };
-    let said = refused(&stranger, operator()).await;
+    let message = refused(&stranger, operator()).await;
     assert!(
-        said.contains("cannot reach"),
-        "it spoke to a server of another authority: {said}"
+        message.contains("cannot reach"),
+        "it spoke to a server of another authority: {message}"
     );
 
     let short = server.token("operator", 1).await;
@@ -379,16 +382,16 @@ async fn a_token_is_good_for_its_role_its_time_and_until_it_is_deleted() {
         .delete_join_token(delete)
         .await
         .unwrap();
-    let said = refused(&token, operator()).await;
-    assert!(said.contains("not valid"), "{said}");
+    let message = refused(&token, operator()).await;
+    assert!(message.contains("not valid"), "{message}");
 
     let first = server.token("server", 600).await;
-    let said = refused(
+    let message = refused(
         &first,
         Applicant::Server(server.endpoint.clone(), roadstead_core::format::FORMAT),
     )
     .await;
-    assert!(said.contains("ctl server delete"), "{said}");
+    assert!(message.contains("ctl server delete"), "{message}");
 }
 
 #[tokio::test]
@@ -414,8 +417,8 @@ async fn an_agent_that_is_known_cannot_be_joined_as_by_another_host() {
             .contains("agent")
     );
     let token = server.token("agent", 600).await;
-    let said = eventually(async || server.join(&token, applicant()).await.err()).await;
-    assert!(said.contains("has joined already"), "{said}");
+    let message = eventually(async || server.join(&token, applicant()).await.err()).await;
+    assert!(message.contains("has joined already"), "{message}");
 }
 
 #[tokio::test]

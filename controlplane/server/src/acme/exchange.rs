@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use tracing::warn;
 
 use super::client::{Client, RequestError, RetryAfter};
-use super::{Failure, Orders, connect, renewal, told};
+use super::{Failure, Orders, api_failure, connect, renewal};
 use crate::leader::LeaderTerm;
 use crate::store::document;
 
@@ -103,7 +103,7 @@ impl Orders {
                 known
             }))
         });
-        stored.await.map_err(told)?;
+        stored.await.map_err(api_failure)?;
         Ok(session)
     }
 

@@ -16,7 +16,7 @@ use sha2::{Digest as _, Sha256};
 use tracing::{debug, info, warn};
 
 use super::client::RetryAfter;
-use super::{Failure, connect, told};
+use super::{Failure, api_failure, connect};
 use crate::clock;
 use crate::jobs::{Job, Step};
 use crate::sealing::Sealing;
@@ -108,7 +108,7 @@ async fn check(store: &Store, session: &instant_acme::Account, name: &str) -> Re
             false => stored,
         }))
     });
-    changed.await.map_err(told)?;
+    changed.await.map_err(api_failure)?;
     info!(
         certificate = name,
         explanation = information.explanation_url.as_deref(),

@@ -54,14 +54,14 @@ pub(super) async fn respond_to(
         let caller = credentials::identify(api, protocol, head, &body).await?;
         let api = &api.in_region(caller.region());
         let body = compression::unpacked(head, &caller, body)?;
-        let asked = call.insert(protocol::read(head, &body)?);
-        let operation = table::aws(asked.service, &asked.operation);
+        let aws_call = call.insert(protocol::read(head, &body)?);
+        let operation = table::aws(aws_call.service, &aws_call.operation);
         let unsigned = operation.is_some_and(|operation| operation.spec.unsigned);
-        let (caller, seen) = caller.for_call(asked.service, unsigned, protocol)?;
+        let (caller, seen) = caller.for_call(aws_call.service, unsigned, protocol)?;
         let peer = caller.arn(&api.newest());
         is_logged = true;
         let Some(operation) = operation else {
-            let (service, operation) = (asked.service.name(), &asked.operation);
+            let (service, operation) = (aws_call.service.name(), &aws_call.operation);
             info!(user = peer, from = %from.address, service, operation, "unsupported operation");
             return Err(protocol::unknown(protocol, service, operation));
         };
@@ -76,11 +76,11 @@ pub(super) async fn respond_to(
             origin: Some(from),
             address: address(&head.headers, from),
             peer,
-            empty_fields: empty_fields::collect(&asked.input)?,
+            empty_fields: empty_fields::collect(&aws_call.input)?,
         };
         let call = JsonCall {
             operation,
-            input: std::mem::replace(&mut asked.input, Value::Members(Vec::new())),
+            input: std::mem::replace(&mut aws_call.input, Value::Members(Vec::new())),
             context,
             origin: from,
             via: Via::Aws(protocol),

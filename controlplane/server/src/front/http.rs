@@ -70,13 +70,13 @@ struct Served {
 /// Serves until shutdown, then drains in-flight requests. If the port is in use, retries binding while the control
 /// plane runs without it.
 pub(crate) async fn run(at: SocketAddr, address: Address, server: Server) {
-    let mut told = false;
+    let mut has_warned = false;
     let listener = loop {
         let error = match TcpListener::bind(at).await {
             Ok(listener) => break listener,
             Err(error) => error,
         };
-        if !std::mem::replace(&mut told, true) {
+        if !std::mem::replace(&mut has_warned, true) {
             let error = &error as &dyn std::error::Error;
             warn!(address = %at, error, "AWS's tools cannot reach this server; trying again");
         }

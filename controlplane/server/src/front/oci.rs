@@ -65,7 +65,7 @@ pub(super) async fn respond(api: &Api, from: Origin, request: Request<Incoming>)
         } = Route::from_path(head.uri.path())?;
         let (caller, state) = identify(api, &head).await?;
         user = Some(caller.arn(&state));
-        let asked = OciRequest {
+        let oci_request = OciRequest {
             registry: &api.services.registry,
             head: &head,
             repository,
@@ -73,7 +73,7 @@ pub(super) async fn respond(api: &Api, from: Origin, request: Request<Incoming>)
             state,
             from,
         };
-        Box::pin(asked.carry_out(resource, &mut body)).await
+        Box::pin(oci_request.carry_out(resource, &mut body)).await
     };
     let (mut response, reason) = match answered.await.map_err(Fault::from) {
         Ok(response) => (response, None),

@@ -202,7 +202,7 @@ fn metadata(
         ["task" | "taskWithTags"] => {
             let containers = definition.content.containers.iter().map(describe);
             let location = Location::of_task(state, task)?;
-            let mut told = json!({
+            let mut metadata = json!({
                 "Cluster": state.arns().cluster(&task.cluster),
                 "TaskARN": state.arns().task(&task.cluster, &task.id),
                 "Family": definition.id.family.as_str(),
@@ -224,9 +224,9 @@ fn metadata(
                 let tags: serde_json::Map<String, Value> = tags
                     .map(|(key, value)| (key.clone(), json!(value)))
                     .collect();
-                told["TaskTags"] = Value::Object(tags);
+                metadata["TaskTags"] = Value::Object(tags);
             }
-            Some(without_nothing(told))
+            Some(without_nothing(metadata))
         }
         _ => None,
     }

@@ -114,12 +114,12 @@ impl PluginSender {
                 Some(_) => continue,
             };
             let received = self.channel.lock().receive(&frame, now());
-            let (said, acknowledgement) = received.map_err(SessionError::Message)?;
+            let (event, acknowledgement) = received.map_err(SessionError::Message)?;
             if let Some(acknowledgement) = acknowledgement {
                 self.send(acknowledgement).await?;
             }
-            if said.is_some() {
-                return Ok(said);
+            if event.is_some() {
+                return Ok(event);
             }
         }
     }
@@ -128,8 +128,8 @@ impl PluginSender {
         let request = self.channel.lock().handshake(now());
         self.send(request).await?;
         let ready = async {
-            while let Some(said) = self.hear(plugin).await? {
-                if said == ClientEvent::Ready {
+            while let Some(event) = self.hear(plugin).await? {
+                if event == ClientEvent::Ready {
                     return Ok(());
                 }
             }

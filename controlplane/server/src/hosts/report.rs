@@ -47,8 +47,9 @@ impl Hosts {
             program: request.program(),
             servers: members.map(|member| member.endpoint).collect(),
         };
-        let asked = stream::iter(roles).map(|role| self.with_facts(&state, role, inspect.clone()));
-        Ok(asked.buffered(AT_ONCE).collect().await)
+        let inspections =
+            stream::iter(roles).map(|role| self.with_facts(&state, role, inspect.clone()));
+        Ok(inspections.buffered(AT_ONCE).collect().await)
     }
 
     async fn servers(&self) -> Vec<RoleReport> {

@@ -108,14 +108,14 @@ impl UsageRelay {
             request_id: request_id.clone(),
             volume_copies,
         });
-        let asked = async {
+        let exchange = async {
             let instruction = Some(sample);
             agent.send(AgentInstruction { instruction }).await.ok()?;
             // The session may end meanwhile.
             drop(agent);
             answered.await.ok()
         };
-        let usage = timeout(DEADLINE, asked).await;
+        let usage = timeout(DEADLINE, exchange).await;
         self.waiting.lock().remove(&request_id);
         let usage = usage.ok().flatten();
         usage.ok_or("its agent did not answer in time, or is older than this server")

@@ -103,8 +103,9 @@ pub(super) fn network(cidr: Cidr) -> Option<Ipv4Net> {
     Ipv4Net::new(cidr.address.into(), cidr.prefix_length.try_into().ok()?).ok()
 }
 
-fn text(said: &str) -> String {
-    said.chars()
+fn text(reported_text: &str) -> String {
+    reported_text
+        .chars()
         .take(MAX_TEXT_LENGTH)
         .map(|character| {
             if character.is_control() {

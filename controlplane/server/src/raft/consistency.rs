@@ -83,10 +83,10 @@ impl Consistency {
                 let unix_time = UNIX_EPOCH.elapsed().unwrap_or(Duration::ZERO);
                 resume_at = Instant::now() + pause(started.elapsed(), unix_time);
             }
-            let asked = others.into_iter().map(|(id, node)| async {
+            let queries = others.into_iter().map(|(id, node)| async {
                 Some((*id, formats::ask(&peers, *id, node).await?.state_hashes))
             });
-            let mut hashes = BTreeMap::from_iter(join_all(asked).await.into_iter().flatten());
+            let mut hashes = BTreeMap::from_iter(join_all(queries).await.into_iter().flatten());
             hashes.insert(own, self.hashes());
             let problem = compare(&hashes);
             if let (Some(problem), None) = (&problem, self.problem()) {

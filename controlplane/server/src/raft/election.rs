@@ -299,17 +299,17 @@ impl Elections {
         time: Duration,
         ask: impl Fn(MemberId, &'a BasicNode) -> A,
     ) -> bool {
-        let mut asked = FuturesUnordered::new();
+        let mut pre_votes = FuturesUnordered::new();
         for (id, node) in metrics.membership_config.nodes() {
             if *id != self.id {
                 let answer = timeout(time, ask(*id, node));
-                asked.push(async move { (*id, matches!(answer.await, Ok(Ok(true)))) });
+                pre_votes.push(async move { (*id, matches!(answer.await, Ok(Ok(true)))) });
             }
         }
         let voters = voters(metrics);
         let mut granted = BTreeSet::from([self.id]);
         while !is_majority(&voters, &granted) {
-            match asked.next().await {
+            match pre_votes.next().await {
                 Some((id, true)) => drop(granted.insert(id)),
                 Some((_, false)) => {}
                 None => return false,

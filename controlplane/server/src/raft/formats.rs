@@ -43,11 +43,11 @@ impl Formats {
                     (metrics.id, Arc::clone(&metrics.membership_config))
                 };
                 let others = members.nodes().filter(|(id, _)| **id != own);
-                let asked = others.map(|(id, node)| {
+                let queries = others.map(|(id, node)| {
                     let previous = shared.lock().get(id).copied();
                     poll(&peers, *id, node, previous)
                 });
-                let answers = join_all(asked).await;
+                let answers = join_all(queries).await;
                 *shared.lock() = answers.into_iter().flatten().collect();
 
                 let pause = if members.nodes().all(|(id, _)| *id == own) {

@@ -18,7 +18,7 @@ pub(super) struct PeerReachability {
     /// has failed.
     open: bool,
     silent_since: Option<Instant>,
-    told: bool,
+    outage_logged: bool,
 }
 
 impl PeerReachability {
@@ -27,7 +27,7 @@ impl PeerReachability {
             member,
             open: false,
             silent_since: None,
-            told: false,
+            outage_logged: false,
         }
     }
 
@@ -43,7 +43,7 @@ impl PeerReachability {
     pub(super) fn record_response(&mut self, now: Instant) {
         self.open = false;
         let since = self.silent_since.take();
-        if let (Some(since), true) = (since, std::mem::take(&mut self.told)) {
+        if let (Some(since), true) = (since, std::mem::take(&mut self.outage_logged)) {
             let (member, away) = (self.member, now - since);
             info!(member, ?away, "the server answers again");
         }
@@ -53,9 +53,9 @@ impl PeerReachability {
     pub(super) fn missed(&mut self, reason: &str, now: Instant) -> bool {
         self.open = false;
         let since = *self.silent_since.get_or_insert(now);
-        let tells = !self.told && now - since >= MIN_LOGGED_OUTAGE;
+        let tells = !self.outage_logged && now - since >= MIN_LOGGED_OUTAGE;
         if tells {
-            self.told = true;
+            self.outage_logged = true;
             let member = self.member;
             warn!(
                 member,
@@ -74,12 +74,12 @@ mod tests {
     fn one_line_tells_that_a_member_is_away() {
         let begin = Instant::now();
         let mut hearing = PeerReachability::for_member(2);
-        let told = (0..40).filter(|step| {
+        let warnings = (0..40).filter(|step| {
             let now = begin + Duration::from_millis(100) * *step;
             hearing.asks(now);
             hearing.missed("refused", now)
         });
-        assert_eq!(told.count(), 1);
+        assert_eq!(warnings.count(), 1);
         let back = begin + Duration::from_secs(5);
         hearing.record_response(back);
         assert!(

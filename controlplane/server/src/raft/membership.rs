@@ -156,11 +156,11 @@ impl Node {
             let Some(contact) = named.take().or_else(|| contacts.next().cloned()) else {
                 return;
             };
-            let asked = tokio::select! {
+            let attempt = tokio::select! {
                 () = stop.cancelled() => return,
-                asked = self.ask_to_be_added(endpoint, &contact) => asked,
+                attempt = self.ask_to_be_added(endpoint, &contact) => attempt,
             };
-            match asked {
+            match attempt {
                 Ok(()) => info!(id = self.id(), "this server is a member"),
                 Err((reason, leader)) => {
                     warn!(%contact, reason, "not a member yet; asking again");
@@ -201,7 +201,7 @@ impl Node {
     /// Operators and scripts take a voter to mean that the join is complete, so a server counts as one only after its
     /// promotion.
     pub(crate) async fn survey(&self) -> Vec<(Member, Result<u64, String>)> {
-        let asked = self.members().into_iter().map(async |mut member| {
+        let queries = self.members().into_iter().map(async |mut member| {
             member.votes &= !self.is_being_promoted(member.id);
             let progress = if member.id == self.id() {
                 Ok(self.progress().1)
@@ -210,7 +210,7 @@ impl Node {
             };
             (member, progress)
         });
-        let mut members = futures_util::future::join_all(asked).await;
+        let mut members = futures_util::future::join_all(queries).await;
 
         // A voter that responds would have called this server too.
         let is_other_voter = |member: &Member| member.id != self.id() && member.votes;

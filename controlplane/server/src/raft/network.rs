@@ -260,7 +260,7 @@ impl Peer {
         F: AsyncFnOnce(RaftClient<Channel>, Request<Payload>) -> Result<Response<Payload>, Status>,
     {
         self.hearing.asks(Instant::now());
-        let asked = async {
+        let exchange = async {
             let mut request = request_for(
                 self.target,
                 Payload {
@@ -272,7 +272,7 @@ impl Peer {
             let answer = call(client, request).await?.into_inner();
             Ok::<Result<T, E>, PeerError>(decode(&answer.body)?)
         };
-        let answered = asked.await;
+        let answered = exchange.await;
         self.conclude(answered)
     }
 

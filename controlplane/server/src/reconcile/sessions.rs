@@ -60,7 +60,7 @@ pub(super) async fn wake<L: Log>(log: Arc<L>, leader_term: Arc<LeaderTerm>) {
             tokio::select! {
                 biased;
                 changed = newest.changed() => if changed.is_err() { return },
-                () = presence.turn_asked.notified() => {}
+                () = presence.turn_requests.notified() => {}
             }
         }
     };

@@ -73,13 +73,13 @@ struct Document {
 
 impl Manifest {
     /// Parses a manifest, given the media type that its sender declared, if any.
-    pub(crate) fn parse(bytes: Bytes, said: Option<&str>) -> Result<Self, Rejection> {
+    pub(crate) fn parse(bytes: Bytes, content_type: Option<&str>) -> Result<Self, Rejection> {
         if bytes.len() > MAX_MANIFEST_BYTES {
             return Err(invalid("it has more than 4 MiB"));
         }
         let document: Document =
             serde_json::from_slice(&bytes).map_err(|error| invalid(&error.to_string()))?;
-        let media_type = document.media_type(said)?.to_owned();
+        let media_type = document.media_type(content_type)?.to_owned();
         let (mut layers, mut manifests) = (
             document.layers.unwrap_or_default(),
             document.manifests.unwrap_or_default(),
@@ -147,7 +147,7 @@ impl Manifest {
 
 impl Document {
     /// Rejects an ambiguous document, which a client and the scanner could interpret as different images.
-    fn media_type(&self, said: Option<&str>) -> Result<&'static str, Rejection> {
+    fn media_type(&self, content_type: Option<&str>) -> Result<&'static str, Rejection> {
         let fitting = match (
             self.schema_version,
             &self.config,
@@ -162,10 +162,10 @@ impl Document {
                 ));
             }
         };
-        let said = said.filter(|said| MEDIA_TYPES.contains(said));
+        let content_type = content_type.filter(|content_type| MEDIA_TYPES.contains(content_type));
         let own = self.media_type.as_deref().filter(|own| !own.is_empty());
         let found = fitting.iter().copied().find(|media_type| {
-            [said, own]
+            [content_type, own]
                 .into_iter()
                 .flatten()
                 .all(|named| named == *media_type)

@@ -384,7 +384,7 @@ mod tests {
 
     #[test]
     fn load_balancers_receive_the_protocols_of_targets_and_health_checks() {
-        let told = |protocol, version| {
+        let protocols = |protocol, version| {
             let group = TargetGroup {
                 name: TargetGroupName::new("web"),
                 spec: spec_for(Some(protocol), version).unwrap(),
@@ -399,12 +399,16 @@ mod tests {
                 targets: Vec::new(),
                 paused_until: None,
             };
-            let told = target_group(&Arns::new("local", "000000000000"), found);
-            let check = told.health_check.unwrap();
-            [told.protocol, told.protocol_version, check.protocol]
+            let converted = target_group(&Arns::new("local", "000000000000"), found);
+            let check = converted.health_check.unwrap();
+            [
+                converted.protocol,
+                converted.protocol_version,
+                check.protocol,
+            ]
         };
-        assert_eq!(told("HTTP", Some("HTTP2")), ["HTTP", "HTTP2", "HTTP"]);
-        assert_eq!(told("HTTPS", Some("GRPC")), ["HTTPS", "GRPC", "HTTPS"]);
-        assert_eq!(told("TCP", None), ["TCP", "HTTP1", "TCP"]);
+        assert_eq!(protocols("HTTP", Some("HTTP2")), ["HTTP", "HTTP2", "HTTP"]);
+        assert_eq!(protocols("HTTPS", Some("GRPC")), ["HTTPS", "GRPC", "HTTPS"]);
+        assert_eq!(protocols("TCP", None), ["TCP", "HTTP1", "TCP"]);
     }
 }

@@ -141,8 +141,8 @@ impl LogRelay {
                 let instruction = Some(Instruction::TakeLogs(more));
                 // If the session has ended, the agent closes its log streams itself.
                 if let Some(agent) = agent.upgrade() {
-                    let told = agent.send(AgentInstruction { instruction });
-                    drop(tokio::time::timeout(DEADLINE, told).await);
+                    let delivery = agent.send(AgentInstruction { instruction });
+                    drop(tokio::time::timeout(DEADLINE, delivery).await);
                 }
             }
             let broke_off = tokio::select! {

@@ -28,7 +28,7 @@ impl Audit {
         request: ReadAuditRequest,
     ) -> Result<ReadAuditResponse, Status> {
         let most = most(&request)?;
-        let asked = self.others().map(async |member| {
+        let reads = self.others().map(async |member| {
             let read = async {
                 self.client(&member)?
                     .read_audit_copies(request.clone())
@@ -36,7 +36,7 @@ impl Audit {
             };
             (member.endpoint.clone(), timeout(DEADLINE, read).await)
         });
-        let (here, others) = tokio::join!(self.read_here(request.clone()), join_all(asked));
+        let (here, others) = tokio::join!(self.read_here(request.clone()), join_all(reads));
         let (mut events, mut unreachable_servers) = (here?, Vec::new());
         for (server, answer) in others {
             match answer {

@@ -283,10 +283,10 @@ impl<'a> Search<'a> {
         others.retain(|member| {
             member.id != node.id() && !self.unreachable.contains(&member.endpoint)
         });
-        let asked = others
+        let searches = others
             .iter()
             .map(|member| timeout(PEER_QUERY_TIMEOUT, find_at(node, &member.endpoint, query)));
-        let (here, answers) = tokio::join!(find_here(node, query.clone()), join_all(asked));
+        let (here, answers) = tokio::join!(find_here(node, query.clone()), join_all(searches));
         let mut found = here?;
         for (other, answer) in others.into_iter().zip(answers) {
             match answer.unwrap_or_else(|elapsed| Err(elapsed.into())) {

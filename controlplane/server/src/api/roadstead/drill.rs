@@ -30,20 +30,20 @@ async fn record(
     api: &Api,
     request: wire::RecordDrillRequest,
 ) -> Result<wire::DrillReceipt, ApiError> {
-    let told = request.receipt.unwrap_or_default();
-    if !FAULTS.contains(&told.fault()) {
+    let submission = request.receipt.unwrap_or_default();
+    if !FAULTS.contains(&submission.fault()) {
         return Err(
             Rejection::invalid(format!("fault must be one of {}.", FAULTS.join(", "))).into(),
         );
     }
     let receipt = Receipt {
-        fault: told.fault().to_owned(),
-        target: told.target,
+        fault: submission.fault().to_owned(),
+        target: submission.target,
         at: clock::now(),
-        seconds: told.seconds,
-        requests: told.requests,
-        failed_requests: told.failed_requests,
-        trouble: told.trouble,
+        seconds: submission.seconds,
+        requests: submission.requests,
+        failed_requests: submission.failed_requests,
+        trouble: submission.trouble,
     };
     document::change(api, &receipt.fault, |_, _| Ok(Some(receipt.clone()))).await?;
     Ok(described(receipt))

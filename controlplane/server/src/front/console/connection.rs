@@ -176,7 +176,11 @@ async fn converse(
 }
 
 /// Handles a message from a tab. Returns the error response if it is rejected.
-fn take(tab: &Arc<Tab>, running: &mut BTreeMap<u64, Running>, said: TabMessage) -> Option<String> {
+fn take(
+    tab: &Arc<Tab>,
+    running: &mut BTreeMap<u64, Running>,
+    message: TabMessage,
+) -> Option<String> {
     let refuse = |id, text: &str| {
         Some(ending(
             Some(id),
@@ -184,7 +188,7 @@ fn take(tab: &Arc<Tab>, running: &mut BTreeMap<u64, Running>, said: TabMessage) 
         ))
     };
     running.retain(|_, call| !call.inputs.is_closed());
-    match said {
+    match message {
         TabMessage::Call { id, .. } if running.len() >= MAX_CALLS || running.contains_key(&id) => {
             return refuse(
                 id,
@@ -217,18 +221,17 @@ fn start(tab: &Arc<Tab>, id: u64, operation: String, input: String) -> Running {
     let (inputs, mut more) = mpsc::channel(INPUTS);
     let cancelled = CancellationToken::new();
     let wanted = Some(cancelled.clone().drop_guard());
-    let asked = ConsoleCall {
+    let call = ConsoleCall {
         tab: Arc::clone(tab),
         id,
         input,
     };
     roadstead_client::spawn(actions::by(tab.author(), async move {
         let outcome = Box::pin(operations::carry_out(
-            &asked, &operation, &mut more, &cancelled,
+            &call, &operation, &mut more, &cancelled,
         ))
         .await;
-        asked
-            .tab
+        call.tab
             .say(ending(Some(id), outcome.err().map(Fault::from)))
             .await;
     }));

@@ -71,31 +71,30 @@ struct Entry {
 }
 
 /// Sends the tail of each log and then follows it, including logs of tasks that start later. The page sorts the lines.
-pub(super) async fn follow(asked: &ConsoleCall) -> Outcome {
+pub(super) async fn follow(call: &ConsoleCall) -> Outcome {
     let (sender, mut receiver) = mpsc::channel(LINES_AT_ONCE);
     let pass_on = async {
         let mut entries = Vec::new();
         while receiver.recv_many(&mut entries, LINES_AT_ONCE).await > 0 {
-            asked
-                .answer(json!({"entries": std::mem::take(&mut entries)}))
+            call.answer(json!({"entries": std::mem::take(&mut entries)}))
                 .await?;
             sleep(BETWEEN_LINES).await;
         }
         Ok(())
     };
-    tokio::try_join!(follow_new_streams(asked, sender), pass_on).map(drop)
+    tokio::try_join!(follow_new_streams(call, sender), pass_on).map(drop)
 }
 
-async fn follow_new_streams(asked: &ConsoleCall, entries: mpsc::Sender<Entry>) -> Outcome {
+async fn follow_new_streams(call: &ConsoleCall, entries: mpsc::Sender<Entry>) -> Outcome {
     let (wanted, client) = (
-        asked.read::<FollowLogsInput>()?,
-        asked.tab.monitor.client().await?,
+        call.read::<FollowLogsInput>()?,
+        call.tab.monitor.client().await?,
     );
     let (mut states, mut readers, mut opened) =
-        (asked.api().node.watch(), JoinSet::new(), BTreeSet::new());
+        (call.api().node.watch(), JoinSet::new(), BTreeSet::new());
     let key = |stream: &LogStream| (stream.task.clone(), stream.container.clone());
     loop {
-        let (streams, all) = readable(asked, &wanted).await?;
+        let (streams, all) = readable(call, &wanted).await?;
         while readers.try_join_next().is_some() {}
         opened = &opened & &streams.iter().map(key).collect();
         for stream in streams.iter().take(MAX_FOLLOWED) {
@@ -109,8 +108,7 @@ async fn follow_new_streams(asked: &ConsoleCall, entries: mpsc::Sender<Entry>) -
                 readers.spawn(read_on(client.clone(), request, entries.clone()));
             }
         }
-        asked
-            .answer(json!({"logs": all, "followed": opened.len()}))
+        call.answer(json!({"logs": all, "followed": opened.len()}))
             .await?;
         sleep(PAUSE).await;
         if states.changed().await.is_err() {
@@ -159,38 +157,37 @@ async fn read_on(
 }
 
 /// Sends the newest matches in the groups that the user may read.
-pub(super) async fn search(asked: &ConsoleCall) -> Outcome {
+pub(super) async fn search(call: &ConsoleCall) -> Outcome {
     let request = SearchLogsRequest {
         limit: Some(MAX_MATCHES),
-        ..asked.read()?
+        ..call.read()?
     };
     let allowed = parking_lot::Mutex::new(BTreeSet::new());
     let may_read = |log: &LogStream| {
         if !allowed.lock().contains(&log.group) {
-            asked
-                .tab
+            call.tab
                 .require("logs:FilterLogEvents", &json!({"logGroupName": log.group}))?;
             allowed.lock().insert(log.group.clone());
         }
         Ok(())
     };
-    let mut responses = log_search::start(asked.api(), request, &may_read).await?;
+    let mut responses = log_search::start(call.api(), request, &may_read).await?;
     while let Some(response) = responses.recv().await {
-        asked.answer(response?).await?;
+        call.answer(response?).await?;
     }
     Ok(())
 }
 
 /// Returns the logs that the user may read, and the total number of logs. Fails if access to all of them is denied.
 async fn readable(
-    asked: &ConsoleCall,
+    call: &ConsoleCall,
     wanted: &FollowLogsInput,
 ) -> Result<(Vec<LogStream>, usize), ApiError> {
     let (state, cluster) = (
-        asked.api().newest(),
+        call.api().newest(),
         name::cluster(wanted.cluster.as_deref()),
     );
-    let mut streams = asked
+    let mut streams = call
         .api()
         .services
         .logs
@@ -208,7 +205,7 @@ async fn readable(
     let (all, mut rights) = (streams.len(), BTreeMap::new());
     streams.retain(|stream| {
         let check = || {
-            asked.tab.require(
+            call.tab.require(
                 "logs:FilterLogEvents",
                 &json!({"logGroupName": stream.group}),
             )

@@ -23,47 +23,45 @@ const BETWEEN_ACTIONS: Duration = Duration::from_millis(400);
 
 /// Handles a call. Only streaming calls can be cancelled, so that no write stops halfway.
 pub(super) async fn carry_out(
-    asked: &ConsoleCall,
+    call: &ConsoleCall,
     operation: &str,
     inputs: &mut mpsc::Receiver<String>,
     cancelled: &CancellationToken,
 ) -> Outcome {
     let live: BoxFuture<'_, Outcome> = match operation {
-        "WatchOverview" => Box::pin(overview::watch(asked)),
-        "WatchService" => Box::pin(views::service(asked)),
-        "WatchDeployments" => Box::pin(views::deployments(asked)),
-        "WatchTask" => Box::pin(views::task(asked)),
-        "WatchInstance" => Box::pin(views::instance(asked)),
-        "WatchActions" => Box::pin(watch_actions(asked)),
-        "FollowLogs" => Box::pin(logs::follow(asked)),
-        "SearchLogs" => Box::pin(logs::search(asked)),
-        "OpenShell" => Box::pin(shell::open(asked, inputs)),
-        _ => return Box::pin(answer_once(asked, operation)).await,
+        "WatchOverview" => Box::pin(overview::watch(call)),
+        "WatchService" => Box::pin(views::service(call)),
+        "WatchDeployments" => Box::pin(views::deployments(call)),
+        "WatchTask" => Box::pin(views::task(call)),
+        "WatchInstance" => Box::pin(views::instance(call)),
+        "WatchActions" => Box::pin(watch_actions(call)),
+        "FollowLogs" => Box::pin(logs::follow(call)),
+        "SearchLogs" => Box::pin(logs::search(call)),
+        "OpenShell" => Box::pin(shell::open(call, inputs)),
+        _ => return Box::pin(answer_once(call, operation)).await,
     };
     cancelled.run_until_cancelled(live).await.unwrap_or(Ok(()))
 }
 
-async fn answer_once(asked: &ConsoleCall, operation: &str) -> Outcome {
-    let (tab, api) = (&asked.tab, asked.api());
+async fn answer_once(call: &ConsoleCall, operation: &str) -> Outcome {
+    let (tab, api) = (&call.tab, call.api());
     match operation {
         "CheckPermission" => {
-            let Intended { action, input } = asked.read()?;
+            let Intended { action, input } = call.read()?;
             let allowed = tab.check(find(&action)?, parse(&input)?);
-            asked
-                .answer(allowed.err().map(ApiError::into_message))
-                .await
+            call.answer(allowed.err().map(ApiError::into_message)).await
         }
         "ListDeployments" => {
-            let request: ListServiceDeploymentsRequest = asked.read()?;
+            let request: ListServiceDeploymentsRequest = call.read()?;
             let (state, cluster) = (api.newest(), name::cluster(request.cluster.as_deref()));
             tab.require("ecs:DescribeClusters", &json!({"clusters": [cluster]}))?;
             let deployments = elsewhere(move || views::deployments_in(&state, &cluster)).await;
-            asked.answer(deployments).await
+            call.answer(deployments).await
         }
         "LogOut" => console_session::end(&tab.session, api).await,
         name => {
-            let response = tab.call(find(name)?, parse(&asked.input)?).await?;
-            asked.answer_json(&response).await;
+            let response = tab.call(find(name)?, parse(&call.input)?).await?;
+            call.answer_json(&response).await;
             Ok(())
         }
     }
@@ -77,11 +75,11 @@ struct Intended {
     input: String,
 }
 
-async fn watch_actions(asked: &ConsoleCall) -> Outcome {
-    let mut request: ListActionsRequest = asked.read()?;
-    let mut states = asked.api().node.watch();
+async fn watch_actions(call: &ConsoleCall) -> Outcome {
+    let mut request: ListActionsRequest = call.read()?;
+    let mut states = call.api().node.watch();
     loop {
-        let response = asked
+        let response = call
             .tab
             .call(find("ListActions")?, parse(&to_json(&request))?)
             .await?;
@@ -91,7 +89,7 @@ async fn watch_actions(asked: &ConsoleCall) -> Outcome {
         request.after = listed.position;
         // More may be waiting behind a full page.
         if has_news {
-            asked.answer(listed).await?;
+            call.answer(listed).await?;
         } else if states.changed().await.is_err() {
             return Ok(());
         }

@@ -40,19 +40,19 @@ struct SentOverview {
     clusters: Option<Clusters>,
 }
 
-pub(super) async fn watch(asked: &ConsoleCall) -> Outcome {
-    let mut overviews = asked.tab.monitor.subscribe();
+pub(super) async fn watch(call: &ConsoleCall) -> Outcome {
+    let mut overviews = call.tab.monitor.subscribe();
     overviews.mark_changed();
     let mut known = SentOverview::default();
     while overviews.changed().await.is_ok() {
         let Some(new) = overviews.borrow_and_update().clone() else {
             continue;
         };
-        let tab = Arc::clone(&asked.tab);
+        let tab = Arc::clone(&call.tab);
         let news;
         (news, known) = elsewhere(move || (known.advance(&tab, new), known)).await;
         if let Some(news) = news {
-            asked.answer_json(&news).await;
+            call.answer_json(&news).await;
         }
     }
     Ok(())

@@ -31,12 +31,12 @@ enum Input {
     Size { columns: u32, rows: u32 },
 }
 
-pub(super) async fn open(asked: &ConsoleCall, inputs: &mut mpsc::Receiver<String>) -> Outcome {
-    let allowed = allowed(asked.api(), &asked.read::<Opening>()?.token).await;
+pub(super) async fn open(call: &ConsoleCall, inputs: &mut mpsc::Receiver<String>) -> Outcome {
+    let allowed = allowed(call.api(), &call.read::<Opening>()?.token).await;
     let mut allowed = allowed
         .ok_or_else(|| Rejection::invalid("The token of the shell has expired; open it again."))?;
-    allowed.caller = asked.tab.author();
-    let (there, mut from_there) = terminal::open(&asked.tab.monitor.socket, allowed).await?;
+    allowed.caller = call.tab.author();
+    let (there, mut from_there) = terminal::open(&call.tab.monitor.socket, allowed).await?;
     let pass_input = async {
         while let Some(input) = inputs.recv().await {
             let message = match serde_json::from_str(&input)
@@ -53,16 +53,15 @@ pub(super) async fn open(asked: &ConsoleCall, inputs: &mut mpsc::Receiver<String
         Ok(())
     };
     let pass_output = async {
-        while let Some(said) = from_there.message().await? {
-            match said.message {
+        while let Some(response) = from_there.message().await? {
+            match response.message {
                 Some(to_client::Message::Data(data) | to_client::Message::ErrorData(data)) => {
-                    asked
-                        .answer(json!({"output": STANDARD.encode(&data)}))
+                    call.answer(json!({"output": STANDARD.encode(&data)}))
                         .await?;
                     sleep(Duration::from_secs_f64(data.len() as f64 / BYTES_A_SECOND)).await;
                 }
                 Some(to_client::Message::End(end)) => {
-                    return asked
+                    return call
                         .answer(json!({"exitCode": end.exit_code, "failure": end.failure}))
                         .await;
                 }

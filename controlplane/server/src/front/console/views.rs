@@ -48,8 +48,8 @@ impl ViewTarget {
     }
 }
 
-pub(super) async fn service(asked: &ConsoleCall) -> Outcome {
-    watch(asked, Kind::Service, |tab, state, named| {
+pub(super) async fn service(call: &ConsoleCall) -> Outcome {
+    watch(call, Kind::Service, |tab, state, named| {
         let id = ServiceId {
             cluster: named.cluster(),
             service: ServiceName::new(&named.name),
@@ -79,16 +79,16 @@ pub(super) async fn service(asked: &ConsoleCall) -> Outcome {
     .await
 }
 
-pub(super) async fn task(asked: &ConsoleCall) -> Outcome {
-    watch(asked, Kind::Task, |_, state, named| {
+pub(super) async fn task(call: &ConsoleCall) -> Outcome {
+    watch(call, Kind::Task, |_, state, named| {
         let task = state.tasks.get(&TaskId::new(&named.name)).filter(|task| task.cluster == named.cluster())?;
         Some(json!({"task": convert::task::to_proto(state, task), "row": health::task(state, task, clock::now())}))
     })
     .await
 }
 
-pub(super) async fn instance(asked: &ConsoleCall) -> Outcome {
-    watch(asked, Kind::Instance, |tab, state, named| {
+pub(super) async fn instance(call: &ConsoleCall) -> Outcome {
+    watch(call, Kind::Instance, |tab, state, named| {
         let id = ContainerInstanceId::new(&named.name);
         let host = state
             .container_instances
@@ -105,10 +105,10 @@ pub(super) async fn instance(asked: &ConsoleCall) -> Outcome {
 }
 
 /// Streams a service's newest deployments, with the leader's current counts.
-pub(super) async fn deployments(asked: &ConsoleCall) -> Outcome {
-    let named: ViewTarget = asked.read()?;
+pub(super) async fn deployments(call: &ConsoleCall) -> Outcome {
+    let named: ViewTarget = call.read()?;
     require(
-        &asked.tab,
+        &call.tab,
         Kind::Service,
         Some(&named.cluster()),
         &named.name,
@@ -118,7 +118,7 @@ pub(super) async fn deployments(asked: &ConsoleCall) -> Outcome {
         service: Some(arn::short_name(&named.name).to_owned()),
         ..WatchServiceRequest::default()
     };
-    let mut views = asked
+    let mut views = call
         .tab
         .monitor
         .client()
@@ -127,7 +127,7 @@ pub(super) async fn deployments(asked: &ConsoleCall) -> Outcome {
         .await?
         .into_inner();
     while let Some(view) = views.message().await? {
-        asked.answer(view.service_deployments).await?;
+        call.answer(view.service_deployments).await?;
     }
     Ok(())
 }
@@ -150,20 +150,20 @@ pub(super) fn deployments_in(state: &ClusterState, cluster: &ClusterName) -> Val
 
 /// Sends a view whenever it changes. The view is `null` while the resource does not exist.
 async fn watch(
-    asked: &ConsoleCall,
+    call: &ConsoleCall,
     kind: Kind,
     view: fn(&Tab, &ClusterState, &ViewTarget) -> Option<Value>,
 ) -> Outcome {
-    let named = Arc::new(asked.read::<ViewTarget>()?);
-    require(&asked.tab, kind, Some(&named.cluster()), &named.name)?;
-    let (mut states, mut sent) = (asked.api().node.watch(), String::new());
+    let named = Arc::new(call.read::<ViewTarget>()?);
+    require(&call.tab, kind, Some(&named.cluster()), &named.name)?;
+    let (mut states, mut sent) = (call.api().node.watch(), String::new());
     loop {
         let (state, began) = (Arc::clone(&states.borrow_and_update()), Instant::now());
-        let (tab, named) = (Arc::clone(&asked.tab), Arc::clone(&named));
+        let (tab, named) = (Arc::clone(&call.tab), Arc::clone(&named));
         let new = elsewhere(move || to_json(&view(&tab, &state, &named))).await;
         if new != sent {
             sent = new;
-            asked.answer_json(&sent).await;
+            call.answer_json(&sent).await;
         }
         rest(began).await;
         if let Ok(Err(_)) = timeout(REFRESH, states.changed()).await {

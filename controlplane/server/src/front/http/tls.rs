@@ -45,9 +45,9 @@ impl Tls {
     ) -> Result<TlsStream<TcpStream>, Failure> {
         let acceptor = LazyConfigAcceptor::new(rustls::server::Acceptor::default(), stream);
         let start = acceptor.await?;
-        let asked = start.client_hello().server_name().map(str::to_owned);
+        let server_name = start.client_hello().server_name().map(str::to_owned);
         let state = api.newest();
-        let imported = asked.and_then(|name| imported(&state, &name).cloned());
+        let imported = server_name.and_then(|name| imported(&state, &name).cloned());
         let config = match imported {
             Some(certificate) => of_certificate(api, &certificate).await?,
             None => self.own(&state).await?,

@@ -222,8 +222,10 @@ fn first_byte(text: &str, length: Option<u64>) -> Result<u64, Fault> {
     let read = || {
         let (first, last) = text.split_once('-')?;
         let (first, last): (u64, u64) = (first.parse().ok()?, last.parse().ok()?);
-        let said = last.checked_sub(first)?.checked_add(1)?;
-        length.is_none_or(|length| length == said).then_some(first)
+        let range_length = last.checked_sub(first)?.checked_add(1)?;
+        length
+            .is_none_or(|length| length == range_length)
+            .then_some(first)
     };
     read().ok_or_else(|| {
         Fault::new(

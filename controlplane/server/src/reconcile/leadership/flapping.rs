@@ -35,10 +35,10 @@ mod tests {
     fn many_changes_within_a_minute_are_reported_once() {
         let mut flapping = FlapDetector::default();
         let begin = Instant::now();
-        let mut told = |seconds| flapping.grows(begin + Duration::from_secs(seconds));
-        assert!((0..5).all(|second| !told(second)));
-        assert!(told(59));
-        assert!(!told(60));
-        assert!((2..20).all(|times| !told(times * 61)));
+        let mut grows_at = |seconds| flapping.grows(begin + Duration::from_secs(seconds));
+        assert!((0..5).all(|second| !grows_at(second)));
+        assert!(grows_at(59));
+        assert!(!grows_at(60));
+        assert!((2..20).all(|times| !grows_at(times * 61)));
     }
 }

@@ -80,12 +80,12 @@ pub(super) async fn open(api: &Api, mut client: Half<ToAgent>) -> Result<Half<To
     })?;
     check(purpose).map_err(ApiError::from)?;
     let state = api.read().await?;
-    if let Some(asked) = volume_files::VolumeTransfer::from_purpose(purpose) {
+    if let Some(transfer) = volume_files::VolumeTransfer::from_purpose(purpose) {
         return volume_files::open_volume(
             api,
             &leader_term,
             &state,
-            asked,
+            transfer,
             (&open.cluster, caller),
             client,
         )

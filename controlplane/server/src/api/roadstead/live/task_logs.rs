@@ -49,15 +49,15 @@ pub(super) async fn open(
         since: wanted.since,
         ..OpenLogs::default()
     };
-    let asked = api
+    let delivery = api
         .services
         .log_relay
         .open(leader_term, &task.container_instance, open)
         .await;
     let logs = Arc::clone(&api.services.logs);
-    let (is_stopped, is_disconnected) = (task.stopped(), asked.is_err());
+    let (is_stopped, is_disconnected) = (task.stopped(), delivery.is_err());
     let answered = async move {
-        let away = match asked {
+        let away = match delivery {
             Err(away) => away,
             Ok(mut host) => match host.hello.await {
                 Ok(hello) if hello.error.is_empty() => {

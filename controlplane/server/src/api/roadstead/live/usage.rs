@@ -32,7 +32,7 @@ pub(super) async fn describe(
         instance.status != InstanceStatus::Inactive
             && (instance.cluster == cluster || runs_own_task(instance))
     });
-    let asked = instances.map(async |instance| {
+    let queries = instances.map(async |instance| {
         let usage = api
             .services
             .metrics
@@ -49,7 +49,7 @@ pub(super) async fn describe(
         usage
     });
     Ok(DescribeUsageResponse {
-        container_instances: join_all(asked).await,
+        container_instances: join_all(queries).await,
     })
 }
 

@@ -41,9 +41,9 @@ pub(super) async fn list(
             && instance.status != InstanceStatus::Inactive
     });
     let usage = &api.services.metrics.usage;
-    let asked = hosts.map(async |host| (host, usage.volume_copies(&leader_term, &host.id).await));
+    let queries = hosts.map(async |host| (host, usage.volume_copies(&leader_term, &host.id).await));
     let mut response = ListVolumeCopiesResponse::default();
-    for (host, copies) in join_all(asked).await {
+    for (host, copies) in join_all(queries).await {
         let describe = |copy: VolumeCopy| {
             let id = VolumeId {
                 cluster: cluster.clone(),

@@ -45,19 +45,19 @@ pub(super) async fn open_volume(
     api: &Api,
     leader_term: &LeaderTerm,
     state: &ClusterState,
-    asked: VolumeTransfer<'_>,
+    transfer: VolumeTransfer<'_>,
     (cluster, caller): (&str, String),
     client: Half<ToAgent>,
 ) -> Result<Half<ToClient>, Status> {
     let cluster = name::cluster(Some(cluster));
-    let (volume, purpose) = match asked {
+    let (volume, purpose) = match transfer {
         VolumeTransfer::Read(read) => reading(state, cluster, read),
         VolumeTransfer::Write(write) => writing(state, cluster, write, id::volume_generation()),
     }
     .map_err(ApiError::from)?;
-    let in_use = matches!(asked, VolumeTransfer::Read(read) if read.in_use);
+    let in_use = matches!(transfer, VolumeTransfer::Read(read) if read.in_use);
     let instance = &volume.files.container_instance;
-    let writes = matches!(asked, VolumeTransfer::Write(_));
+    let writes = matches!(transfer, VolumeTransfer::Write(_));
     info!(caller, volume = volume.files.name, %instance, writes, "copying volume files");
     let request = OpenStream {
         purpose: Some(Purpose {
@@ -198,7 +198,7 @@ fn files(id: VolumeId, container_instance: ContainerInstanceId, generation: u64)
 fn host(
     state: &ClusterState,
     id: &VolumeId,
-    asked: &str,
+    host_name: &str,
 ) -> Result<ContainerInstanceId, Rejection> {
     let (instances, cluster) = (
         state.container_instances.values(),
@@ -209,12 +209,12 @@ fn host(
             instance.cluster == *cluster && instance.status != InstanceStatus::Inactive
         })
         .map(|instance| &instance.id);
-    if !asked.is_empty() {
-        let asked = arn::short_name(asked);
-        let found = hosts.find(|host| host.as_str() == asked);
+    if !host_name.is_empty() {
+        let host_name = arn::short_name(host_name);
+        let found = hosts.find(|host| host.as_str() == host_name);
         return found.cloned().ok_or_else(|| {
             Rejection::client(format!(
-                "There is no container instance {asked} in cluster {}.",
+                "There is no container instance {host_name} in cluster {}.",
                 id.cluster
             ))
         });
