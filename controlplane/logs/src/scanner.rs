@@ -27,7 +27,8 @@ impl<'a> Scanner<'a> {
             return invalid(format!("it has more than {max_length} characters"));
         }
         Ok(Self {
-            rest: text,
+            // Clients pass on the mark of a file, and stored metric filters have it. As a term, it would match nothing.
+            rest: text.trim_start_matches('\u{feff}'),
             has_comments: false,
             depth: 0,
         })

@@ -141,3 +141,10 @@ fn fuzz_log_queries() {
         }
     });
 }
+
+#[test]
+fn a_byte_order_mark_does_not_change_a_query() {
+    let rows = |query: &str| run(LINES, query).unwrap().rows;
+    let query = "fields ms\r\n| filter ms > 20";
+    assert_eq!(rows(&format!("\u{feff}{query}")), rows(query));
+}

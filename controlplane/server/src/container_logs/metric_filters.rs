@@ -41,8 +41,7 @@ impl Filter {
         } = serde_json::from_str(text).ok()?;
         Some(Self {
             name,
-            // Earlier releases accepted and stored patterns that begin with a byte-order mark.
-            pattern: Pattern::parse(pattern.trim_start_matches('\u{feff}')).ok()?,
+            pattern: Pattern::parse(&pattern).ok()?,
             transformation,
             points: Mutex::default(),
         })

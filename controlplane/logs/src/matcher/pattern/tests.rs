@@ -196,3 +196,12 @@ fn fuzz_log_patterns() {
         }
     });
 }
+
+#[test]
+fn a_byte_order_mark_is_not_part_of_the_first_term() {
+    check(
+        JSON,
+        &["\u{feff}error\r\n", "\u{feff}{ $.level = error }"],
+        &["\u{feff}warning"],
+    );
+}
