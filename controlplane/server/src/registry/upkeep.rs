@@ -22,7 +22,7 @@ use super::{Registry, blocking, command, unavailable};
 use crate::clock;
 use crate::error::ApiError;
 use crate::jobs::{Job, Step};
-use crate::registry::lifecycle::lifecycle_policy;
+use crate::registry::lifecycle::stored_policy;
 use crate::store::document;
 
 const TICK: Duration = Duration::from_secs(1);
@@ -292,7 +292,7 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
                 ..
             } in document::readable(&state)
             {
-                match text.as_deref().map(lifecycle_policy).transpose() {
+                match text.as_deref().map(stored_policy).transpose() {
                     Ok(policy) => policies.extend(policy.map(|policy| (name, policy))),
                     // Older versions stored policies without validating them.
                     Err(rejection) => {
