@@ -30,7 +30,7 @@ pub enum JoinError {
     Reach {
         endpoint: Endpoint,
         #[source]
-        cause: pinned::PinnedError,
+        cause: tonic::transport::Error,
     },
     #[error("{endpoint} refused: {}", .cause.message())]
     Refused { endpoint: Endpoint, cause: Status },
@@ -145,10 +145,10 @@ async fn exchange(
 }
 
 async fn connect(endpoint: &Endpoint, authority_digest: [u8; 32]) -> Result<Channel, JoinError> {
-    let Endpoint::Tls { host, port } = endpoint else {
+    if endpoint.host().is_none() {
         return Err(JoinError::Local(endpoint.clone()));
-    };
-    let connected = Box::pin(pinned::connect(host, *port, authority_digest)).await;
+    }
+    let connected = Box::pin(pinned::connect(endpoint, authority_digest)).await;
     connected.map_err(|cause| JoinError::Reach {
         endpoint: endpoint.clone(),
         cause,

@@ -1,67 +1,33 @@
 //! TLS connections that pin the server's CA by digest.
 
-use std::io;
 use std::sync::Arc;
 
-use hyper_util::rt::TokioIo;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
-};
+use rustls::{CertificateError, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use sha2::{Digest as _, Sha256};
-use tokio::net::TcpStream;
-use tokio::time::timeout;
-use tokio_rustls::TlsConnector;
-use tonic::transport::{self, Channel, Uri};
+use tonic::transport::{self, Channel, ClientTlsConfig};
 
-use crate::SERVER_NAME;
 use crate::endpoint::settings;
-use crate::timeouts::CONNECT_DEADLINE;
-
-/// The server is unreachable or failed verification.
-#[derive(Debug, thiserror::Error)]
-pub enum PinnedError {
-    #[error(transparent)]
-    Transport(#[from] transport::Error),
-    #[error("TLS cannot be set up")]
-    Tls(#[from] rustls::Error),
-}
+use crate::timeouts::HANDSHAKE_TIMEOUT;
+use crate::{Endpoint, SERVER_NAME};
 
 /// Connects to a server whose certificate is signed by the CA with this digest.
 pub(super) async fn connect(
-    host: &str,
-    port: u16,
+    endpoint: &Endpoint,
     authority_digest: [u8; 32],
-) -> Result<Channel, PinnedError> {
-    let provider = Arc::new(crate::crypto::provider());
-    let verifier = Pinned {
-        provider: Arc::clone(&provider),
+) -> Result<Channel, transport::Error> {
+    let verifier = Arc::new(Pinned {
+        provider: Arc::new(crate::crypto::provider()),
         authority_digest,
-    };
-    let mut config = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()?
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(verifier))
-        .with_no_client_auth();
-    config.alpn_protocols = vec![b"h2".to_vec()];
-    let connector = TlsConnector::from(Arc::new(config));
-    let address = (host.trim_matches(['[', ']']).to_owned(), port);
-    let connect = tower::service_fn(move |_: Uri| {
-        let (address, connector) = (address.clone(), connector.clone());
-        async move {
-            let stream = timeout(CONNECT_DEADLINE, TcpStream::connect(address)).await??;
-            let name = ServerName::try_from(SERVER_NAME).map_err(io::Error::other)?;
-            let stream = connector.connect(name, stream).await?;
-            Ok::<_, io::Error>(TokioIo::new(stream))
-        }
     });
-    // The connector does TLS; the URI only fills the :authority header.
-    Ok(settings("http://control-plane")?
-        .connect_with_connector(connect)
-        .await?)
+    let tls = ClientTlsConfig::new()
+        .domain_name(SERVER_NAME)
+        .timeout(HANDSHAKE_TIMEOUT);
+    let settings = settings(&endpoint.to_string())?.tls_config_with_verifier(tls, verifier)?;
+    settings.connect().await
 }
 
 /// Trusts the CA certificate that the server presents, if it has the expected digest.
