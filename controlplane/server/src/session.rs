@@ -22,8 +22,9 @@ use roadstead_core::format::MIN_RUNNING_VERSION;
 use tonic::Status;
 use tracing::warn;
 
-pub(crate) use agent::{Agents, ContainerRequests};
+pub(crate) use agent::{AgentServices, Agents, ContainerRequests};
 pub(crate) use agent_convert::task_state_change;
+pub(crate) use agent_secrets::SecretSources;
 pub(crate) use load_balancer::LoadBalancers;
 pub(crate) use logs::LogRelay;
 pub(crate) use streams::{Half, StreamRelay};

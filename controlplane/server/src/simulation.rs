@@ -22,7 +22,7 @@ pub use crate::jobs::releases::Decision;
 pub use crate::jobs::{Job, JobError, Step, Work};
 use crate::leader::LeaderTerms;
 pub use crate::raft::log::{Endpoints, Leadership, Log};
-use crate::session::{Agents, LoadBalancers, LogRelay};
+use crate::session::{AgentServices, Agents, LoadBalancers};
 use crate::{clock, id, seeded};
 use crate::{jobs, reconcile};
 
@@ -52,7 +52,7 @@ impl<L: Log> Server<L> {
             stop.clone(),
         );
         Self {
-            agents: Agents::new(log, &leader_terms, &LogRelay::default(), stop.clone()),
+            agents: Agents::new(log, &leader_terms, AgentServices::default(), stop.clone()),
             load_balancers: LoadBalancers::new(log, &leader_terms, stop.clone()),
             leader_terms,
             stop,

@@ -29,16 +29,13 @@ use tracing::{info, warn};
 
 use super::agent_volumes::{self, VolumeKeys};
 use super::{Half, LogRelay, StreamRelay, agent_convert, reject_old_version};
-use crate::access::aws_roles::AwsRoles;
 use crate::access::caller;
 use crate::container_logs::ContainerLogs;
 use crate::leader::LeaderTerms;
 use crate::metrics::UsageRelay;
 use crate::raft::Node;
 use crate::raft::log::Log;
-use crate::sealing::Sealing;
 use crate::session::agent_secrets::SecretSources;
-use crate::store::Store;
 use crate::{clock, error, network};
 use open::Session;
 
@@ -51,18 +48,24 @@ pub(crate) trait ContainerRequests: std::fmt::Debug + Send + Sync {
     async fn answer(&self, request: ContainerRequest) -> Result<ContainerResponse, Status>;
 }
 
+/// The parts of the server that agents use. The simulation has none of the optional ones.
+#[derive(Debug, Default)]
+pub(crate) struct AgentServices {
+    pub(crate) relay: LogRelay,
+    pub(crate) streams: StreamRelay,
+    pub(crate) usage: UsageRelay,
+    pub(crate) logs: Option<Arc<ContainerLogs>>,
+    pub(crate) secrets: Option<Arc<SecretSources>>,
+    pub(crate) volume_keys: Option<VolumeKeys>,
+    pub(crate) containers: Option<Arc<dyn ContainerRequests>>,
+}
+
 /// Serves the sessions of agents.
 #[derive(Debug)]
 pub(crate) struct Agents<L = Node> {
     log: Arc<L>,
     leader_terms: LeaderTerms<L>,
-    relay: LogRelay,
-    streams: StreamRelay,
-    usage: UsageRelay,
-    logs: Option<Arc<ContainerLogs>>,
-    secrets: Option<Arc<SecretSources>>,
-    volume_keys: Option<VolumeKeys>,
-    containers: Option<Arc<dyn ContainerRequests>>,
+    services: AgentServices,
     stop: CancellationToken,
 }
 
@@ -70,65 +73,14 @@ impl<L: Log> Agents<L> {
     pub(crate) fn new(
         log: &Arc<L>,
         leader_terms: &LeaderTerms<L>,
-        relay: &LogRelay,
+        services: AgentServices,
         stop: CancellationToken,
     ) -> Self {
         Self {
             log: Arc::clone(log),
             leader_terms: leader_terms.clone(),
-            relay: relay.clone(),
-            streams: StreamRelay::default(),
-            usage: UsageRelay::default(),
-            logs: None,
-            secrets: None,
-            volume_keys: None,
-            containers: None,
+            services,
             stop,
-        }
-    }
-
-    /// Enables container log uploads from agents.
-    #[must_use]
-    pub(crate) fn with_logs(self, logs: &Arc<ContainerLogs>) -> Self {
-        let logs = Some(Arc::clone(logs));
-        Self { logs, ..self }
-    }
-
-    /// Enables delivery of task secrets to agents.
-    #[must_use]
-    pub(crate) fn with_secrets(
-        self,
-        store: Store,
-        sealing: &Arc<Sealing>,
-        roles: &Arc<AwsRoles>,
-    ) -> Self {
-        let secrets = Some(Arc::new(SecretSources::new(store, sealing, roles)));
-        Self { secrets, ..self }
-    }
-
-    #[must_use]
-    pub(crate) fn with_volume_keys(self, keys: VolumeKeys) -> Self {
-        Self {
-            volume_keys: Some(keys),
-            ..self
-        }
-    }
-
-    /// Sets the handler for container requests that agents relay.
-    #[must_use]
-    pub(crate) fn with_container_requests(self, containers: Arc<dyn ContainerRequests>) -> Self {
-        let containers = Some(containers);
-        Self { containers, ..self }
-    }
-
-    /// Sets the relays for client streams and usage reports.
-    #[must_use]
-    pub(crate) fn with_clients(self, streams: &StreamRelay, usage: &UsageRelay) -> Self {
-        let (streams, usage) = (streams.clone(), usage.clone());
-        Self {
-            streams,
-            usage,
-            ..self
         }
     }
 
@@ -186,7 +138,7 @@ impl<L: Log> Agents<L> {
         let session = Session {
             log: Arc::clone(&self.log),
             leader_term: Arc::clone(&leader_term),
-            secrets: self.secrets.clone(),
+            secrets: self.services.secrets.clone(),
             id: id.clone(),
             instructions: instructions.clone(),
             changed,
@@ -309,7 +261,7 @@ impl AgentSession for Agents {
         request: Request<Streaming<LogPush>>,
     ) -> Result<Response<PushLogsResponse>, Status> {
         let chunks = request.into_inner();
-        self.relay.pushed(chunks, &self.stop).await?;
+        self.services.relay.pushed(chunks, &self.stop).await?;
         Ok(Response::new(PushLogsResponse {}))
     }
 
@@ -318,14 +270,16 @@ impl AgentSession for Agents {
         request: Request<Streaming<ToClient>>,
     ) -> Result<Response<Half<ToAgent>>, Status> {
         let agent = request.into_inner();
-        Ok(Response::new(self.streams.join(agent, &self.stop).await?))
+        Ok(Response::new(
+            self.services.streams.join(agent, &self.stop).await?,
+        ))
     }
 
     async fn report_usage(
         &self,
         request: Request<ReportUsageRequest>,
     ) -> Result<Response<ReportUsageResponse>, Status> {
-        self.usage.reported(request.into_inner());
+        self.services.usage.reported(request.into_inner());
         Ok(Response::new(ReportUsageResponse {}))
     }
 
@@ -336,7 +290,7 @@ impl AgentSession for Agents {
         let itself = caller::itself(&request, Role::Agent);
         let request = request.into_inner();
         itself(&request.container_instance_id)?;
-        Ok(Response::new(match &self.logs {
+        Ok(Response::new(match &self.services.logs {
             Some(logs) => logs.take(request).await?,
             None => KeepLogsResponse::default(),
         }))
@@ -363,6 +317,7 @@ impl AgentSession for Agents {
         } = request.get_ref();
         caller::itself(&request, Role::Agent)(container_instance_id)?;
         let keys = self
+            .services
             .volume_keys
             .as_ref()
             .ok_or_else(|| Status::unimplemented("this server has no keys for volumes"))?;
@@ -405,7 +360,7 @@ impl AgentSession for Agents {
         let itself = caller::itself(&request, Role::Agent);
         let request = request.into_inner();
         itself(&request.container_instance_id)?;
-        let containers = self.containers.as_ref();
+        let containers = self.services.containers.as_ref();
         let containers = containers.ok_or_else(|| {
             Status::unimplemented("this server does not serve requests from containers")
         })?;

@@ -35,7 +35,7 @@ use crate::store::Store;
 const SECRETS_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
-pub(super) struct SecretSources {
+pub(crate) struct SecretSources {
     sealing: Arc<Sealing>,
     aws: Arc<aws::Fetcher>,
     roles: Arc<AwsRoles>,
@@ -43,7 +43,7 @@ pub(super) struct SecretSources {
 }
 
 impl SecretSources {
-    pub(super) fn new(store: Store, sealing: &Arc<Sealing>, roles: &Arc<AwsRoles>) -> Self {
+    pub(crate) fn new(store: Store, sealing: &Arc<Sealing>, roles: &Arc<AwsRoles>) -> Self {
         Self {
             sealing: Arc::clone(sealing),
             aws: Arc::new(aws::Fetcher::new(roles)),

@@ -27,7 +27,8 @@ use crate::api::roadstead::join::Join;
 use crate::raft::MAX_MESSAGE;
 use crate::registry::{AgentRegistryService, PeerRegistryService};
 use crate::sealing;
-use crate::session::{Agents, LoadBalancers};
+use crate::session::agent_volumes::VolumeKeys;
+use crate::session::{AgentServices, Agents, LoadBalancers, SecretSources};
 use crate::store::Store;
 
 const SERVERS: &[Role] = &[Role::Server];
@@ -66,24 +67,24 @@ pub(crate) fn routes(api: &Api, sealing_keys: Arc<sealing::Store>) -> Routes {
     let api = Arc::new(api.clone());
     let (node, services) = (&api.node, &api.services);
     let (registry, stop) = (&services.registry, &services.stop);
-    let agents = Agents::new(
-        node,
-        &services.leader_terms,
-        &services.log_relay,
-        stop.clone(),
-    )
-    .with_container_requests(Arc::<Api>::clone(&api))
-    .with_logs(&services.logs)
-    .with_volume_keys(crate::session::agent_volumes::VolumeKeys {
-        sealing: Arc::clone(&services.sealing),
-        registry: Arc::clone(registry),
-    })
-    .with_clients(&services.streams, &services.metrics.usage)
-    .with_secrets(
+    let secrets = SecretSources::new(
         Store::new(node, None),
         &services.sealing,
         &services.aws_roles,
     );
+    let for_agents = AgentServices {
+        relay: services.log_relay.clone(),
+        streams: services.streams.clone(),
+        usage: services.metrics.usage.clone(),
+        logs: Some(Arc::clone(&services.logs)),
+        secrets: Some(Arc::new(secrets)),
+        volume_keys: Some(VolumeKeys {
+            sealing: Arc::clone(&services.sealing),
+            registry: Arc::clone(registry),
+        }),
+        containers: Some(Arc::<Api>::clone(&api)),
+    };
+    let agents = Agents::new(node, &services.leader_terms, for_agents, stop.clone());
     let load_balancers =
         LoadBalancers::new(node, &services.leader_terms, stop.clone()).sealed_by(&services.sealing);
     let raft = RaftService {
