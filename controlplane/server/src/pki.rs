@@ -26,7 +26,7 @@ pub(crate) use holder::{Holder, cluster_label};
 
 /// Allows for host clocks that differ or jump.
 const CLOCK_SKEW: Duration = Duration::from_hours(24);
-/// Certificate lifetime for clients that do not renew, and for the AWS API port.
+/// Certificate lifetime for the AWS API port.
 pub(crate) const YEAR: Duration = Duration::from_hours(365 * 24);
 
 /// An error issuing or parsing a certificate.

@@ -232,11 +232,7 @@ async fn join(api: &Api, request: &JoinRequest) -> Result<(Holder, JoinResponse)
         },
     };
     check_name(&state, holder.role, &holder.id)?;
-    let lifetime = if request.renews {
-        renewal::lifetime(holder.role, api.services.config.certificate_lifetime)
-    } else {
-        pki::YEAR
-    };
+    let lifetime = renewal::lifetime(holder.role, api.services.config.certificate_lifetime);
     let answer = JoinResponse {
         member_id,
         ..certified(api, &key, &holder, lifetime)?
