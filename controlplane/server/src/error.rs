@@ -95,8 +95,7 @@ impl From<Fault> for ApiError {
 /// Converts an error from another server or an agent.
 impl From<Status> for ApiError {
     fn from(status: Status) -> Self {
-        let exception = status.metadata().get(EXCEPTION_METADATA);
-        let exception = exception.and_then(|name| name.to_str().ok());
+        let exception = exception(&status);
         if let Some(cause) = cause(&status)
             && let Ok(exception) = serde_json::from_value(exception.into())
         {
@@ -306,6 +305,11 @@ fn classify(exception: Exception) -> (ErrorKind, Code) {
         }
         Exception::Stale => (ErrorKind::Transient, Code::Aborted),
     }
+}
+
+/// Returns the name of the AWS exception that a status carries.
+pub(crate) fn exception(status: &Status) -> Option<&str> {
+    status.metadata().get(EXCEPTION_METADATA)?.to_str().ok()
 }
 
 #[cfg(test)]

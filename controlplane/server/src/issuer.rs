@@ -211,39 +211,31 @@ type Failure = Box<dyn Error + Send + Sync>;
 
 async fn fetch(issuer: &str) -> Result<KeySet, Failure> {
     let configuration: Configuration = configuration(issuer).await?;
-    read(
-        client()?
-            .get(configuration.jwks_uri)
-            .send()
-            .await?
-            .error_for_status()?,
-    )
-    .await
+    Ok(get(&configuration.jwks_uri, None).await?)
 }
 
 /// Fetches an issuer's discovery document.
 pub(crate) async fn configuration<T: DeserializeOwned>(issuer: &str) -> Result<T, String> {
     let url = format!("https://{issuer}/.well-known/openid-configuration");
-    let exchange = async { read(client()?.get(url).send().await?.error_for_status()?).await };
-    exchange
-        .await
-        .map_err(|error: Failure| with_causes(&*error))
+    get(&url, None).await
 }
 
 /// Reads a user's claims from a UserInfo endpoint.
 pub(crate) async fn user_info(url: &str, access_token: &str) -> Result<Claims, String> {
-    let claims = async {
-        read(
-            client()?
-                .get(url)
-                .bearer_auth(access_token)
-                .send()
-                .await?
-                .error_for_status()?,
-        )
-        .await
+    get(url, Some(access_token)).await
+}
+
+async fn get<T: DeserializeOwned>(url: &str, access_token: Option<&str>) -> Result<T, String> {
+    let exchange = async {
+        let mut request = client()?.get(url);
+        if let Some(token) = access_token {
+            request = request.bearer_auth(token);
+        }
+        read(request.send().await?.error_for_status()?).await
     };
-    claims.await.map_err(|error: Failure| with_causes(&*error))
+    exchange
+        .await
+        .map_err(|error: Failure| with_causes(&*error))
 }
 
 /// Posts a form to an issuer. Error responses are also parsed as JSON.
@@ -255,21 +247,13 @@ pub(crate) async fn post<T: DeserializeOwned>(
 ) -> Result<T, String> {
     let exchange = async {
         let client = client()?;
-        let mut body: Value = read(
-            oauth::with_secret_in_form(client.post(url), form, client_id, secret)
-                .send()
-                .await?,
-        )
-        .await?;
+        let request = oauth::with_secret_in_form(client.post(url), form, client_id, secret);
+        let mut body: Value = read(request.send().await?).await?;
         if let Some(secret) = secret
             && body["error"] == oauth::INVALID_CLIENT
         {
-            body = read(
-                oauth::with_secret_in_header(client.post(url), form, client_id, secret)
-                    .send()
-                    .await?,
-            )
-            .await?;
+            let request = oauth::with_secret_in_header(client.post(url), form, client_id, secret);
+            body = read(request.send().await?).await?;
         }
         Ok(serde_json::from_value(body)?)
     };

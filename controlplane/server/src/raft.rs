@@ -37,7 +37,7 @@ use roadstead_core::{Command, Rejection, Timestamp};
 use serde::{Deserialize, Serialize};
 
 pub use error::RaftError;
-pub(crate) use network::{MAX_MESSAGE, request_for};
+pub(crate) use network::{MAX_MESSAGE, request_for, within};
 pub(crate) use node::{Member, Node};
 pub(crate) use proposer::split_into_entries;
 

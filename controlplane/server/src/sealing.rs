@@ -20,7 +20,6 @@ use roadstead_core::id::{AccessKeyId, CertificateId, ParameterName, SecretName};
 use roadstead_core::state::sealed::Sealed;
 use roadstead_proto::raft::{GetSealingKeyRequest, KeepSealingKeyRequest};
 use tokio::sync::Mutex;
-use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status};
 use tracing::info;
@@ -30,7 +29,7 @@ use cipher::Key;
 pub(crate) use store::Store;
 
 use crate::RaftError;
-use crate::raft::Node;
+use crate::raft::{Node, within};
 
 /// A member that does not respond within this time is skipped.
 const DEADLINE: Duration = Duration::from_secs(2);
@@ -255,20 +254,15 @@ impl Sealing {
         let mut client = self.node.client(member)?;
         let fingerprint = fingerprint.to_owned();
         let response = client.get_sealing_key(GetSealingKeyRequest { fingerprint });
-        Ok(in_time(response).await?.into_inner().key)
+        Ok(within(DEADLINE, response).await?.into_inner().key)
     }
 
     async fn give(&self, member: &Endpoint, key: &Key) -> Result<(), Status> {
         let mut client = self.node.client(member)?;
         let key = key.bytes().to_vec();
         let given = client.keep_sealing_key(KeepSealingKeyRequest { key });
-        in_time(given).await.map(drop)
+        within(DEADLINE, given).await.map(drop)
     }
-}
-
-async fn in_time<T>(call: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
-    let answered = timeout(DEADLINE, call).await;
-    answered.unwrap_or_else(|_| Err(Status::deadline_exceeded("it does not answer")))
 }
 
 /// Returns the fingerprint of a key that was exported.

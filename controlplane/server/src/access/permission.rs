@@ -203,10 +203,7 @@ pub(crate) fn author(
     Author {
         name: principal.name().to_owned(),
         principal: principal.clone(),
-        user_id: match principal {
-            Principal::User(name) => user::unique_id(state, name),
-            Principal::Operator(_) | Principal::Session(_) => None,
-        },
+        user_id: user_id(state, principal),
         address: origin.map(|origin| origin.address.ip()),
         is_secure: origin.is_none_or(|origin| origin.secure),
         region: state.identity.region.clone(),
@@ -424,43 +421,33 @@ fn is_trusted_by_name(state: &ClusterState, caller: &Principal, role: &str) -> b
 
 /// A task's own reads have no origin, and are always encrypted.
 pub(super) fn context(state: &ClusterState, caller: &Principal, origin: Option<Origin>) -> Context {
-    let mut context = Context::new();
-    let mut know = |key: &str, values: Vec<String>| {
-        context.insert(key.to_owned(), values);
-    };
-    know(
-        "aws:SourceIp",
-        Vec::from_iter(origin.map(|origin| origin.address.ip().to_canonical().to_string())),
-    );
-    know(
-        "aws:SecureTransport",
-        vec![origin.is_none_or(|origin| origin.secure).to_string()],
-    );
-    know("kms:CallerAccount", vec![state.identity.account.clone()]);
-    know("aws:PrincipalArn", vec![caller.principal_arn(state)]);
-    know(REGION_KEY, vec![state.identity.region.clone()]);
-    know("aws:ViaAWSService", vec![false.to_string()]);
-    for key in [
-        "aws:PrincipalAccount",
-        "aws:ResourceAccount",
-        "s3:ResourceAccount",
-    ] {
-        know(key, vec![state.identity.account.clone()]);
-    }
-    know("aws:userid", vec![caller.id()]);
+    let account = &state.identity.account;
+    let is_secure = origin.is_none_or(|origin| origin.secure);
     let now = humantime::format_rfc3339_seconds(clock::system_time());
-    know("aws:CurrentTime", vec![now.to_string()]);
-    know(
-        "iam:PassedToService",
-        vec!["ecs-tasks.amazonaws.com".to_owned()],
-    );
+    let keys = [
+        ("aws:CurrentTime", now.to_string()),
+        ("aws:PrincipalAccount", account.clone()),
+        ("aws:PrincipalArn", caller.principal_arn(state)),
+        ("aws:ResourceAccount", account.clone()),
+        ("aws:SecureTransport", is_secure.to_string()),
+        ("aws:userid", caller.id()),
+        ("aws:ViaAWSService", false.to_string()),
+        ("iam:PassedToService", "ecs-tasks.amazonaws.com".to_owned()),
+        ("kms:CallerAccount", account.clone()),
+        ("s3:ResourceAccount", account.clone()),
+        (REGION_KEY, state.identity.region.clone()),
+    ];
+    let mut context = Context::from(keys.map(|(key, value)| (key.to_owned(), vec![value])));
+
+    let address = origin.map(|origin| origin.address.ip().to_canonical().to_string());
+    context.insert("aws:SourceIp".to_owned(), Vec::from_iter(address));
     match caller {
         Principal::Operator(name) | Principal::User(name) => {
-            know("aws:username", vec![name.clone()]);
+            context.insert("aws:username".to_owned(), vec![name.clone()]);
         }
         Principal::Session(session) => {
             for (key, value) in &session.tags {
-                know(&format!("aws:PrincipalTag/{key}"), vec![value.clone()]);
+                context.insert(format!("aws:PrincipalTag/{key}"), vec![value.clone()]);
             }
         }
     }
@@ -492,5 +479,13 @@ fn denial(
             "User: {user} is not authorized to perform: {action} on resource: {resource} {reason}{hint}"
         ),
         is_explicit,
+    }
+}
+
+/// Returns the ID that tells a user from a later one with the same name.
+pub(crate) fn user_id(state: &ClusterState, principal: &Principal) -> Option<String> {
+    match principal {
+        Principal::User(name) => user::unique_id(state, name),
+        Principal::Operator(_) | Principal::Session(_) => None,
     }
 }

@@ -14,13 +14,13 @@ use roadstead_proto::raft::raft_client::RaftClient;
 use roadstead_proto::raft::{Payload, ProgressRequest};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
 use super::{ContainerLogs, unusable};
 use crate::blocking::blocking;
-use crate::raft::MAX_MESSAGE;
+use crate::raft::{MAX_MESSAGE, within};
 
 /// A server that does not respond within this time is skipped, and gets no copies for a while.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -205,7 +205,7 @@ impl ContainerLogs {
             }
         };
         let response = tokio::select! {
-            response = timeout(INSPECTION_TIMEOUT, client.inspect_logs(Payload { body })) => response.unwrap_or_else(|_| Err(late())),
+            response = within(INSPECTION_TIMEOUT, client.inspect_logs(Payload { body })) => response,
             failure = until_silent => failure,
         };
         self.outcome(member, response)
@@ -217,11 +217,8 @@ impl ContainerLogs {
         member: &Endpoint,
         call: impl FnOnce(RaftClient<Channel>) -> F,
     ) -> Result<T, Status> {
-        let response = timeout(TIMEOUT, async {
-            call(Box::pin(self.client(member)).await?).await
-        })
-        .await;
-        self.outcome(member, response.unwrap_or_else(|_| Err(late())))
+        let exchange = async { call(Box::pin(self.client(member)).await?).await };
+        self.outcome(member, within(TIMEOUT, exchange).await)
     }
 
     fn outcome<T>(
@@ -263,8 +260,4 @@ async fn encode(response: impl Serialize + Send + 'static) -> Result<Payload, St
         .await
         .map(|body| Payload { body })
         .map_err(unusable)
-}
-
-fn late() -> Status {
-    Status::deadline_exceeded("the server does not respond")
 }

@@ -66,17 +66,12 @@ pub(super) async fn respond_to(
             return Err(protocol::unknown(protocol, service, operation));
         };
         let context = RequestContext {
-            is_deferred: false,
-            is_planned: false,
             is_terraform: is_terraform(&head.headers),
-            infrastructure_role: None,
-            stack: None,
-            caller,
             dialect: Dialect::Aws,
             origin: Some(from),
             address: address(&head.headers, from),
-            peer,
             empty_fields: empty_fields::collect(&aws_call.input)?,
+            ..RequestContext::native(Some(caller), peer)
         };
         let call = JsonCall {
             operation,

@@ -17,12 +17,13 @@ mod views;
 use std::path::Path;
 use std::sync::Arc;
 
-use http::header::{ACCEPT, CONTENT_TYPE, LOCATION, SEC_WEBSOCKET_KEY};
+use http::header::{ACCEPT, LOCATION, SEC_WEBSOCKET_KEY};
 use http::{HeaderValue, Method, Request, Response, StatusCode};
 use hyper::body::Incoming;
 use roadstead_console::files;
 use tokio_util::sync::CancellationToken;
 
+use super::response::text_response;
 use super::websocket::WebSockets;
 use crate::access::permission::Origin;
 use crate::api::Api;
@@ -87,10 +88,5 @@ impl Console {
 }
 
 fn plain(status: StatusCode, text: &str) -> Response<Vec<u8>> {
-    let mut response = Response::new(text.into());
-    *response.status_mut() = status;
-    response
-        .headers_mut()
-        .insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
-    response
+    text_response(status, "text/plain", text.to_owned())
 }

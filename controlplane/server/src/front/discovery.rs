@@ -3,7 +3,7 @@
 use http::{Method, Request, Response, StatusCode};
 use serde_json::json;
 
-use super::task_metadata::json_response;
+use super::response::json_response;
 use crate::access::web_identity::{CONFIGURATION_PATH, KEYS_PATH, document};
 use crate::api::Api;
 

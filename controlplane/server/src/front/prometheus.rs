@@ -5,7 +5,6 @@
 
 mod answer;
 
-use http::header::{CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::{Response, StatusCode};
 use roadstead_wire::Fault;
@@ -13,6 +12,7 @@ use roadstead_wire::protocol::Protocol;
 use serde_json::json;
 use tracing::info;
 
+use super::response::{json_response, text_response};
 use crate::access::permission::Origin;
 use crate::api::Api;
 use crate::api::table::{Check, fields};
@@ -47,29 +47,14 @@ pub(super) async fn respond(
         });
         read.await
     };
-    let (status, (content_type, text)) = match answered.await {
-        Ok(answer) => (StatusCode::OK, answer),
-        Err(Fault {
-            code,
-            message,
-            status,
-            ..
-        }) => {
-            let error = json!({"status": "error", "errorType": code, "error": message});
-            (status, (JSON, error.to_string()))
+    let outcome: Result<_, Fault> = answered.await;
+    match outcome {
+        Ok((content_type, text)) => text_response(StatusCode::OK, content_type, text),
+        Err(fault) => {
+            let error = json!({"status": "error", "errorType": fault.code, "error": fault.message});
+            json_response(fault.status, &error)
         }
-    };
-    let mut response = Response::new(text.into_bytes());
-    *response.status_mut() = status;
-    let headers = response.headers_mut();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
-    if status == StatusCode::UNAUTHORIZED {
-        headers.insert(
-            WWW_AUTHENTICATE,
-            HeaderValue::from_static("Basic realm=\"roadstead\""),
-        );
     }
-    response
 }
 
 async fn admit(api: &Api, from: Origin, head: &Parts) -> Result<(), Fault> {

@@ -18,6 +18,7 @@ use roadstead_core::{ClusterState, Timestamp};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::response::json_response;
 use crate::access::permission::Origin;
 use crate::access::task_role::{WHOLE_TASK, aws_role_of, endpoint_id, key, role_of};
 use crate::api::Api;
@@ -108,16 +109,6 @@ pub(crate) async fn answer(
         Some(found) => json_response(StatusCode::OK, &found),
         None => json_response(StatusCode::NOT_FOUND, &json!("there is nothing here")),
     }
-}
-
-pub(super) fn json_response(status: StatusCode, value: &Value) -> Response<Vec<u8>> {
-    let mut response = Response::new(value.to_string().into_bytes());
-    *response.status_mut() = status;
-    let json = http::HeaderValue::from_static("application/json");
-    response
-        .headers_mut()
-        .insert(http::header::CONTENT_TYPE, json);
-    response
 }
 
 async fn credentials(api: &Api, state: &ClusterState, asking: &CallingTask<'_>) -> Option<Value> {

@@ -18,12 +18,13 @@ use roadstead_proto::raft::{
 };
 use roadstead_store::metrics::{Batch, MetricsError, Tier, Window};
 use tokio::sync::Notify;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 use tracing::debug;
 
 use super::{Metrics, now};
+use crate::raft::within;
 
 const COPY_DEADLINE: Duration = Duration::from_secs(2);
 const PAGE_DEADLINE: Duration = Duration::from_secs(30);
@@ -63,13 +64,13 @@ impl Metrics {
     }
 
     async fn copy_to(self: Arc<Self>, member: Endpoint, request: CopyMetricsRequest) {
-        let is_supported_key = request.missed;
+        let had_missed = request.missed;
         let copy = async { self.client(&member).await?.copy_metrics(request).await };
         if let Err(status) = within(COPY_DEADLINE, Box::pin(copy)).await {
             debug!(%member, reason = status.message(), "it takes no metrics");
             self.copies.channels.lock().remove(&member);
             self.copies.missed.lock().insert(member);
-        } else if is_supported_key {
+        } else if had_missed {
             self.copies.missed.lock().remove(&member);
         }
     }
@@ -196,12 +197,4 @@ fn tier_of(window: MetricWindow) -> Result<Tier, Status> {
 
 fn failed(error: &MetricsError) -> Status {
     Status::internal(with_causes(error))
-}
-
-async fn within<T>(
-    deadline: Duration,
-    call: impl Future<Output = Result<T, Status>>,
-) -> Result<T, Status> {
-    let late = |_| Status::deadline_exceeded("it does not answer");
-    timeout(deadline, call).await.map_err(late)?
 }

@@ -365,3 +365,12 @@ impl RaftNetwork<TypeConfig> for Peer {
         .await
     }
 }
+
+/// Limits the duration of a call to another server.
+pub(crate) async fn within<T>(
+    deadline: Duration,
+    call: impl Future<Output = Result<T, Status>>,
+) -> Result<T, Status> {
+    let response = tokio::time::timeout(deadline, call).await;
+    response.map_err(|_| Status::deadline_exceeded("the server does not respond"))?
+}

@@ -88,7 +88,7 @@ impl Passes {
             && self.sample_seconds == builtin::sample_seconds(state);
         if !is_current {
             let may_act = |automation| authorize(state, &automation).is_ok();
-            let (mut alarms, mut targets) = (alarm_rule::rules(state)?, targets(state)?);
+            let (mut alarms, mut targets) = (alarm_rule::rules(state)?, targets(state));
             for alarm in &mut alarms {
                 if !may_act(Automation::AlarmActions(alarm.name.clone())) {
                     alarm
@@ -97,7 +97,7 @@ impl Passes {
                 }
             }
             targets.retain(|service, _| may_act(Automation::Scaling(service.clone())));
-            self.timetables = timetables(state, now)?;
+            self.timetables = timetables(state, now);
             self.timetables.retain(|timetable| {
                 timetable
                     .service()
@@ -249,7 +249,7 @@ mod tests {
                 .reason
                 .contains("ComparisonOperator must be")
         );
-        let (service, target) = targets(&state).unwrap().pop_first().unwrap();
+        let (service, target) = targets(&state).pop_first().unwrap();
         assert_eq!((target.bounds.most, target.policies.len()), (2, 1));
         let scale = Action::Scale {
             service,

@@ -25,7 +25,8 @@ use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
 use super::{Registry, unavailable};
-use crate::error::{ApiError, EXCEPTION_METADATA};
+use crate::error::ApiError;
+use crate::raft::within;
 
 const ANSWER_DEADLINE: Duration = Duration::from_secs(5);
 /// The base timeout for a copy. Each MiB adds one second.
@@ -80,7 +81,7 @@ impl Registry {
             })
             .await;
             self.peers.note(id, disk.is_ok());
-            disk.is_ok_and(|disk| disk.has_room).then_some(id)
+            disk.is_ok_and(|disk| disk.get_ref().has_room).then_some(id)
         });
         join_all(probes).await.into_iter().flatten().collect()
     }
@@ -178,23 +179,18 @@ impl Registry {
         id: u64,
         request: ContinueUploadRequest,
     ) -> Result<u64, ApiError> {
-        let answer = async { self.peer(id).await?.continue_upload(request).await }.await;
-        answer
-            .map(|answer| answer.into_inner().size)
-            .map_err(|status| {
-                match status
-                    .metadata()
-                    .get(EXCEPTION_METADATA)
-                    .and_then(|name| name.to_str().ok())
-                    .filter(|_| status.code() != Code::Aborted)
-                {
-                    Some(exception) => Fault::new(exception, status.message()).into(),
-                    None => unavailable(format!(
-                        "server {id} has this upload and cannot continue it ({}); push again",
-                        status.message()
-                    )),
-                }
-            })
+        let call = async { self.peer(id).await?.continue_upload(request).await };
+        let status = match call.await {
+            Ok(response) => return Ok(response.into_inner().size),
+            Err(status) => status,
+        };
+        match crate::error::exception(&status).filter(|_| status.code() != Code::Aborted) {
+            Some(exception) => Err(Fault::new(exception, status.message()).into()),
+            None => Err(unavailable(format!(
+                "server {id} has this upload and cannot continue it ({}); push again",
+                status.message()
+            ))),
+        }
     }
 
     async fn peer(&self, id: u64) -> Result<BlobCopiesClient<Channel>, Status> {
@@ -224,16 +220,6 @@ impl Registry {
             Status::unavailable(format!("{endpoint} cannot be reached"))
         })
     }
-}
-
-async fn within<T>(
-    deadline: Duration,
-    call: impl Future<Output = Result<Response<T>, Status>>,
-) -> Result<T, Status> {
-    Ok(timeout(deadline, call)
-        .await
-        .map_err(|_| Status::deadline_exceeded("it does not answer in time"))??
-        .into_inner())
 }
 
 /// Serves the other servers.

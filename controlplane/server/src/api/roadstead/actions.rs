@@ -15,7 +15,7 @@ use roadstead_core::id::subject::Subject;
 use roadstead_core::id::{ClusterName, ServiceId};
 use roadstead_core::msgpack::{decode, encode};
 use roadstead_core::wording::name_of;
-use roadstead_core::{ClusterState, Rejection, Timestamp, arn};
+use roadstead_core::{ClusterState, Timestamp, arn};
 use roadstead_proto::console::actions_client::ActionsClient;
 use roadstead_proto::console::{
     ExplainRequest, ExplainResponse, ListActionsRequest, ListActionsResponse, LoggedAction,
@@ -25,6 +25,7 @@ use tokio::time::timeout;
 use tonic::Status;
 use tracing::debug;
 
+use super::client::invalid;
 use crate::actions::ActionPage;
 use crate::api::{Api, operations};
 use crate::raft::Node;
@@ -332,10 +333,6 @@ fn merge(actions: &mut Vec<Action>, more: impl IntoIterator<Item = Action>) {
     actions.extend(more);
     actions.sort_by_key(|action| action.position);
     actions.dedup_by_key(|action| action.position);
-}
-
-fn invalid(message: String) -> Status {
-    error::rejected(&Rejection::invalid(message))
 }
 
 fn to_proto(action: Action) -> LoggedAction {

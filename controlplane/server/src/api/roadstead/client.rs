@@ -10,7 +10,7 @@ use tonic::{Code, Status};
 
 use crate::api::local_client::LocalClient;
 use crate::api::{Api, Dialect};
-use crate::error::{EXCEPTION_METADATA, rejected};
+use crate::error::rejected;
 
 pub(super) struct Client {
     local: LocalClient,
@@ -70,11 +70,7 @@ pub(super) fn is_transient(status: &Status) -> bool {
 }
 
 pub(super) fn error_code(status: &Status) -> String {
-    let exception = status
-        .metadata()
-        .get(EXCEPTION_METADATA)
-        .and_then(|code| code.to_str().ok());
-    exception.map_or_else(|| format!("{:?}", status.code()), str::to_owned)
+    crate::error::exception(status).map_or_else(|| format!("{:?}", status.code()), str::to_owned)
 }
 
 /// Starts an error's message with the resource that it is about.

@@ -19,6 +19,7 @@ use roadstead_wire::Fault;
 use roadstead_wire::json::Value;
 use sha2::{Digest as _, Sha256};
 
+use crate::access::permission::user_id;
 use crate::api::table::prelude::{Admin, Global, InAnyCluster, Viewer, write};
 use crate::api::table::{Check, Request, Requirement};
 use crate::api::{Api, operations};
@@ -112,16 +113,11 @@ pub(crate) async fn end(session: &ConsoleSession, api: &Api) -> Result<(), ApiEr
 }
 
 /// Returns the commands that delete the sessions that the certificate holder `name` started with `ctl`.
-pub(in crate::api) fn removals(
-    state: &ClusterState,
-    name: &str,
-) -> Result<Vec<Command>, Rejection> {
-    let own = document::readable::<ConsoleSession>(state)
-        .into_iter()
-        .filter(|session| session.name == name);
-    Ok(own
-        .map(|session| document::removal::<ConsoleSession>(state, &session.id))
-        .collect())
+pub(in crate::api) fn removals(state: &ClusterState, name: &str) -> Vec<Command> {
+    let sessions = document::readable::<ConsoleSession>(state).into_iter();
+    let own = sessions.filter(|session| session.name == name);
+    own.map(|session| document::removal::<ConsoleSession>(state, &session.id))
+        .collect()
 }
 
 fn find(state: &ClusterState, token: &str) -> Option<ConsoleSession> {
@@ -145,13 +141,6 @@ fn new_token(id: &str) -> String {
 
 fn digest(token: &str) -> String {
     STANDARD.encode(Sha256::digest(token))
-}
-
-fn user_id(state: &ClusterState, principal: &Principal) -> Option<String> {
-    match principal {
-        Principal::User(name) => user::unique_id(state, name),
-        Principal::Operator(_) | Principal::Session(_) => None,
-    }
 }
 
 /// A link for another user has that user's permissions, so it is an action of its own.

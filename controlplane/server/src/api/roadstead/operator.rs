@@ -152,7 +152,7 @@ async fn delete(
     commands.extend(super::console_session::removals(
         &state,
         &Role::Operator.holder(name),
-    )?);
+    ));
     let state = api.write_all(commands).await?;
     let own = automation::of_author(&state, Some(name));
     let own = own.iter().map(|own| automation::describe(api, &state, own));

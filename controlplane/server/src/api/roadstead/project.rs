@@ -299,29 +299,17 @@ fn listed_projects(state: &ClusterState, cluster: &ClusterName) -> Vec<Project> 
     let recorded = state
         .documents_in(DocumentKind::Project, cluster.as_str())
         .filter_map(|(_, text)| serde_json::from_str(text).ok());
-    let summaries = tagged.chain(recorded).map(
-        |Project {
-             name,
-             preview_of,
-             environment_of,
-             protected,
-             expires_at_ms,
-             site,
-             ..
-         }| {
-            (
-                name.clone(),
-                Project {
-                    name,
-                    preview_of,
-                    environment_of,
-                    protected,
-                    expires_at_ms,
-                    site,
-                    ..Project::default()
-                },
-            )
-        },
-    );
+    let summaries = tagged.chain(recorded).map(|project: Project| {
+        let summary = Project {
+            name: project.name.clone(),
+            preview_of: project.preview_of,
+            environment_of: project.environment_of,
+            protected: project.protected,
+            expires_at_ms: project.expires_at_ms,
+            site: project.site,
+            ..Project::default()
+        };
+        (project.name, summary)
+    });
     Vec::from_iter(BTreeMap::from_iter(summaries).into_values())
 }

@@ -17,6 +17,7 @@ use tonic::transport::Channel;
 
 use crate::api::Api;
 use crate::api::roadstead::problems;
+use crate::blocking::blocking;
 use crate::clock;
 
 const BETWEEN_OBSERVATIONS: Duration = Duration::from_secs(3);
@@ -94,7 +95,7 @@ impl Monitor {
         loop {
             let (state, began) = (Arc::clone(&states.borrow_and_update()), Instant::now());
             let (majority, observed) = observations.borrow_and_update().clone();
-            let rows = elsewhere(move || {
+            let rows = blocking(move || {
                 let mut rows = health::rows(&state, &observed, clock::now());
                 health::add_unacknowledged_runs(&state, &mut rows);
                 Arc::new(rows)
@@ -121,18 +122,11 @@ impl Monitor {
             };
             let mut observed = problems::observe(&self.api).await;
             let state = self.api.newest();
-            observed.without_room = elsewhere(move || health::without_room(&state)).await;
+            observed.without_room = blocking(move || health::without_room(&state)).await;
             observations.send_replace((majority, Arc::new(observed)));
             sleep(BETWEEN_OBSERVATIONS).await;
         }
     }
-}
-
-/// Runs work that grows with the cluster on another thread, so that raft does not wait for it.
-pub(super) async fn elsewhere<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    roadstead_client::spawn_blocking(work)
-        .await
-        .expect("a view does not panic")
 }
 
 /// Sleeps at least as long as the last pass took, which limits a constantly changing cluster to half a core.

@@ -11,10 +11,10 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::monitor::elsewhere;
 use super::tab_call::{ConsoleCall, Outcome, find, parse, to_json};
 use super::{logs, overview, shell, views};
 use crate::api::roadstead::console_session;
+use crate::blocking::blocking;
 use crate::convert::name;
 use crate::error::ApiError;
 
@@ -55,7 +55,7 @@ async fn answer_once(call: &ConsoleCall, operation: &str) -> Outcome {
             let request: ListServiceDeploymentsRequest = call.read()?;
             let (state, cluster) = (api.newest(), name::cluster(request.cluster.as_deref()));
             tab.require("ecs:DescribeClusters", &json!({"clusters": [cluster]}))?;
-            let deployments = elsewhere(move || views::deployments_in(&state, &cluster)).await;
+            let deployments = blocking(move || views::deployments_in(&state, &cluster)).await;
             call.answer(deployments).await
         }
         "LogOut" => console_session::end(&tab.session, api).await,

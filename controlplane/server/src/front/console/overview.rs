@@ -9,8 +9,9 @@ use roadstead_core::state::principal::Principal;
 use serde::Serialize;
 use serde_json::json;
 
-use super::monitor::{Majority, Overview, elsewhere};
+use super::monitor::{Majority, Overview};
 use super::tab_call::{ConsoleCall, Outcome, Tab, to_json};
+use crate::blocking::blocking;
 
 #[derive(Serialize)]
 struct OverviewUpdate<'a> {
@@ -50,7 +51,7 @@ pub(super) async fn watch(call: &ConsoleCall) -> Outcome {
         };
         let tab = Arc::clone(&call.tab);
         let news;
-        (news, known) = elsewhere(move || (known.advance(&tab, new), known)).await;
+        (news, known) = blocking(move || (known.advance(&tab, new), known)).await;
         if let Some(news) = news {
             call.answer_json(&news).await;
         }

@@ -102,17 +102,10 @@ impl Tab {
             )
         };
         let context = RequestContext {
-            is_deferred: false,
-            is_planned: false,
-            is_terraform: false,
-            infrastructure_role: None,
-            stack: None,
-            empty_fields: None,
             origin: Some(self.from),
-            caller,
             dialect: operation.service.map_or(Dialect::Native, |_| Dialect::Aws),
             address: self.address.clone(),
-            peer: self.author(),
+            ..RequestContext::native(Some(caller), self.author())
         };
         let call = JsonCall {
             operation,

@@ -20,9 +20,10 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 
-use super::monitor::{elsewhere, rest};
+use super::monitor::rest;
 use super::overview::{may_see, require};
 use super::tab_call::{ConsoleCall, Outcome, Tab, to_json};
+use crate::blocking::blocking;
 use crate::clock;
 use crate::convert::service::history::{Entry, entries};
 use crate::convert::{self, name, seconds};
@@ -160,7 +161,7 @@ async fn watch(
     loop {
         let (state, began) = (Arc::clone(&states.borrow_and_update()), Instant::now());
         let (tab, named) = (Arc::clone(&call.tab), Arc::clone(&named));
-        let new = elsewhere(move || to_json(&view(&tab, &state, &named))).await;
+        let new = blocking(move || to_json(&view(&tab, &state, &named))).await;
         if new != sent {
             sent = new;
             call.answer_json(&sent).await;

@@ -235,8 +235,7 @@ fn finish(entry: Entry, error: Option<&Status>) {
     if status.metadata().contains_key(LEADER_METADATA) {
         return entry.forget();
     }
-    let exception = status.metadata().get(EXCEPTION_METADATA);
-    match exception.and_then(|name| name.to_str().ok()) {
+    match crate::error::exception(status) {
         Some(exception) => entry.end(exception),
         None => entry.end(&format!("{:?}", status.code())),
     }

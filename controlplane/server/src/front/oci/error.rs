@@ -1,12 +1,12 @@
 //! Translates the registry's ECR errors to OCI distribution errors.
 
-use http::header::{CONTENT_TYPE, WWW_AUTHENTICATE};
 use http::request::Parts;
-use http::{HeaderValue, Method, Response, StatusCode};
+use http::{Method, Response, StatusCode};
 use roadstead_wire::Fault;
 use serde_json::json;
 
-use super::{Body, JSON, whole};
+use super::{Body, whole};
+use crate::front::response::json_response;
 
 pub(super) fn response(head: &Parts, fault: &Fault) -> Response<Body> {
     let (status, code) = match (fault.code.as_str(), head.method == Method::PUT) {
@@ -26,18 +26,6 @@ pub(super) fn response(head: &Parts, fault: &Fault) -> Response<Body> {
         (own, _) if !own.contains(char::is_lowercase) => (fault.status, own),
         _ => (StatusCode::FORBIDDEN, "DENIED"),
     };
-    let mut response = Response::new(whole(
-        json!({"errors": [{"code": code, "message": fault.message}]}).to_string(),
-    ));
-    *response.status_mut() = status;
-    response
-        .headers_mut()
-        .insert(CONTENT_TYPE, HeaderValue::from_static(JSON));
-    if status == StatusCode::UNAUTHORIZED {
-        response.headers_mut().insert(
-            WWW_AUTHENTICATE,
-            HeaderValue::from_static("Basic realm=\"roadstead\""),
-        );
-    }
-    response
+    let errors = json!({"errors": [{"code": code, "message": fault.message}]});
+    json_response(status, &errors).map(whole)
 }

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use roadstead_core::ClusterState;
 use roadstead_core::id::ServiceId;
 use roadstead_core::scaling::{Policy, Target};
 use roadstead_core::state::document;
 use roadstead_core::state::document::scalable_target::ScalableTarget;
 use roadstead_core::state::document::scaling_policy::ScalingPolicy;
 use roadstead_core::state::service::scaling::service_of;
-use roadstead_core::{ClusterState, Rejection};
 use tracing::warn;
 
 /// Returns the services that scale, with their policies.
-pub(super) fn targets(state: &ClusterState) -> Result<BTreeMap<ServiceId, Target>, Rejection> {
-    let mut policies = by_resource(state)?;
+pub(super) fn targets(state: &ClusterState) -> BTreeMap<ServiceId, Target> {
+    let mut policies = by_resource(state);
     let targets = document::readable::<ScalableTarget>(state)
         .into_iter()
         .filter_map(|scalable| {
@@ -25,13 +25,11 @@ pub(super) fn targets(state: &ClusterState) -> Result<BTreeMap<ServiceId, Target
             };
             Some((service_of(&scalable.resource)?, target))
         });
-    Ok(targets.collect())
+    targets.collect()
 }
 
 /// Returns the policies of each target, by their names.
-fn by_resource(
-    state: &ClusterState,
-) -> Result<BTreeMap<String, BTreeMap<String, Policy>>, Rejection> {
+fn by_resource(state: &ClusterState) -> BTreeMap<String, BTreeMap<String, Policy>> {
     let mut all = BTreeMap::<_, BTreeMap<_, _>>::new();
     for policy in document::readable::<ScalingPolicy>(state) {
         match policy.rule() {
@@ -47,5 +45,5 @@ fn by_resource(
             ),
         }
     }
-    Ok(all)
+    all
 }

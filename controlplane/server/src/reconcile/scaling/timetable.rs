@@ -22,10 +22,7 @@ pub(crate) struct Timetable {
 }
 
 /// Returns the timetables that have something left to do.
-pub(crate) fn timetables(
-    state: &ClusterState,
-    now: Timestamp,
-) -> Result<Vec<Timetable>, Rejection> {
+pub(crate) fn timetables(state: &ClusterState, now: Timestamp) -> Vec<Timetable> {
     let mut by_resource = BTreeMap::<_, Vec<_>>::new();
     for action in document::readable::<ScheduledAction>(state) {
         match action.rule() {
@@ -51,7 +48,7 @@ pub(crate) fn timetables(
             next,
         })
     });
-    Ok(timetables.collect())
+    timetables.collect()
 }
 
 impl Timetable {
