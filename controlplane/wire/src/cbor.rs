@@ -53,12 +53,12 @@ fn given(value: Cbor) -> Result<Value, String> {
 /// Encodes a response.
 pub(crate) fn write(value: &Answer) -> Vec<u8> {
     let mut body = Vec::new();
-    ciborium::into_writer(&told("", value), &mut body)
+    ciborium::into_writer(&to_cbor("", value), &mut body)
         .expect("memory takes everything that is written to it");
     body
 }
 
-fn told(name: &str, value: &Answer) -> Cbor {
+fn to_cbor(name: &str, value: &Answer) -> Cbor {
     match value {
         Answer::Null => Cbor::Null,
         Answer::Bool(flag) => Cbor::Bool(*flag),
@@ -72,13 +72,14 @@ fn told(name: &str, value: &Answer) -> Cbor {
         }
         Answer::String(text) => Cbor::Text(text.clone()),
         Answer::Array(values) => {
-            Cbor::Array(values.iter().map(|value| told(name, value)).collect())
+            Cbor::Array(values.iter().map(|value| to_cbor(name, value)).collect())
         }
         Answer::Object(members) => {
             // Omit null fields.
             let there = members.iter().filter(|(_, value)| !value.is_null());
-            let member =
-                |(name, value): (&String, &Answer)| (Cbor::Text(name.clone()), told(name, value));
+            let member = |(name, value): (&String, &Answer)| {
+                (Cbor::Text(name.clone()), to_cbor(name, value))
+            };
             Cbor::Map(there.map(member).collect())
         }
     }

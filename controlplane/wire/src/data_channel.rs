@@ -145,7 +145,7 @@ impl DataChannel {
             return Ok((None, Some(acknowledged)));
         }
         self.next_to_come += 1;
-        let said = match message.payload_type {
+        let event = match message.payload_type {
             payload::OUTPUT => Some(ClientEvent::Input(message.payload.to_vec())),
             payload::HANDSHAKE_RESPONSE => Some(ClientEvent::Ready),
             payload::SIZE => {
@@ -158,7 +158,7 @@ impl DataChannel {
             payload::FLAG if message.payload == TERMINATE => Some(ClientEvent::Terminate),
             _ => None,
         };
-        Ok((said, Some(acknowledged)))
+        Ok((event, Some(acknowledged)))
     }
 
     fn send(&mut self, payload_type: u32, payload: &[u8], at: u64) -> Vec<u8> {
@@ -214,25 +214,25 @@ mod tests {
         let mut channel = DataChannel::default();
         let ready = typed(0, payload::HANDSHAKE_RESPONSE, b"{}");
         let size = typed(1, payload::SIZE, br#"{"cols": 80, "rows": 24}"#);
-        let (said, acknowledged) = channel.receive(&size, 0).unwrap();
+        let (event, acknowledged) = channel.receive(&size, 0).unwrap();
         assert!(
-            said.is_none() && acknowledged.is_none(),
+            event.is_none() && acknowledged.is_none(),
             "it came too early"
         );
         assert_eq!(
             channel.receive(&ready, 0).unwrap().0,
             Some(ClientEvent::Ready)
         );
-        let (said, acknowledged) = channel.receive(&ready, 0).unwrap();
-        assert!(said.is_none() && acknowledged.is_some());
+        let (event, acknowledged) = channel.receive(&ready, 0).unwrap();
+        assert!(event.is_none() && acknowledged.is_some());
         let wanted = ClientEvent::Size {
             columns: 80,
             rows: 24,
         };
         assert_eq!(channel.receive(&size, 0).unwrap().0, Some(wanted));
         let input = typed(2, payload::OUTPUT, b"ls\r");
-        let (said, acknowledged) = channel.receive(&input, 0).unwrap();
-        assert_eq!(said, Some(ClientEvent::Input(b"ls\r".to_vec())));
+        let (event, acknowledged) = channel.receive(&input, 0).unwrap();
+        assert_eq!(event, Some(ClientEvent::Input(b"ls\r".to_vec())));
         let acknowledged = acknowledged.unwrap();
         let message = parse(&acknowledged).unwrap();
         assert_eq!(message.kind, ACKNOWLEDGE);

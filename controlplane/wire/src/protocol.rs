@@ -376,14 +376,15 @@ mod tests {
     #[test]
     fn a_form_names_it_in_a_parameter() {
         let request = |body| call(Request::post("/").body(body).unwrap());
-        let asked = request("Action=GetRole&Version=2010-05-08&RoleName=web&X-Amz-Date=1").unwrap();
+        let get_role =
+            request("Action=GetRole&Version=2010-05-08&RoleName=web&X-Amz-Date=1").unwrap();
         assert_eq!(
-            (asked.service, asked.operation.as_str()),
+            (get_role.service, get_role.operation.as_str()),
             (Service::Iam, "GetRole")
         );
         let name = Value::Text("web".to_owned());
         let members = vec![("RoleName".to_owned(), name)];
-        assert_eq!(asked.input, Value::Members(members));
+        assert_eq!(get_role.input, Value::Members(members));
         let signed = "AWS4-HMAC-SHA256 Credential=A/20260102/us-east-1/ec2/aws4_request";
         let vpcs = Request::post("/").header("authorization", signed.as_bytes());
         let body = "Action=DescribeVpcs&Version=2016-11-15";

@@ -107,7 +107,7 @@ pub(crate) fn changed(
         }
         spec.declared.health_check_port = own;
     }
-    let was_asked_in_grpc = spec.uses_grpc_health_check();
+    let used_grpc_health_check = spec.uses_grpc_health_check();
     let check = &mut spec.health_check;
     if let Some(protocol) = &changes.health_check_protocol {
         check.protocol = health_check_protocol(protocol)?;
@@ -145,7 +145,7 @@ pub(crate) fn changed(
     let uses_grpc_health_check = spec.uses_grpc_health_check();
     let matcher = changes.matcher.clone().unwrap_or_default();
     let codes = match (uses_grpc_health_check, matcher.http_code, matcher.grpc_code) {
-        (_, None, None) if was_asked_in_grpc == uses_grpc_health_check => None,
+        (_, None, None) if used_grpc_health_check == uses_grpc_health_check => None,
         // The check switched between HTTP and gRPC, so the old codes no longer apply.
         (_, None, None) => Some(default_codes(uses_grpc_health_check)),
         (true, None, Some(codes)) => Some(success_codes("grpcCode", "0,12 or 0-99", &codes)?),
@@ -273,11 +273,11 @@ pub(crate) fn health(
     group_in_use: bool,
 ) -> elb::TargetHealth {
     let standing = |state: &str, reason: &str, description: &str| {
-        let told = |text: &str| (!text.is_empty()).then(|| text.to_owned());
+        let non_empty = |text: &str| (!text.is_empty()).then(|| text.to_owned());
         elb::TargetHealth {
             state: Some(state.to_owned()),
-            reason: told(reason),
-            description: told(description),
+            reason: non_empty(reason),
+            description: non_empty(description),
         }
     };
     if target.draining_until.is_some() {
@@ -350,7 +350,7 @@ mod tests {
 
     #[test]
     fn a_health_check_that_is_no_longer_a_call_has_codes_of_http() {
-        let asked_by = |spec: TargetGroupSpec, protocol: &str| {
+        let codes_with_check = |spec: TargetGroupSpec, protocol: &str| {
             let change = elb::ModifyTargetGroupRequest {
                 health_check_protocol: Some(protocol.to_owned()),
                 ..elb::ModifyTargetGroupRequest::default()
@@ -359,10 +359,10 @@ mod tests {
         };
         let of = |protocol| spec_for(Some(protocol), Some("GRPC")).unwrap();
         // If a target serves gRPC in plaintext, its HTTPS endpoint is not gRPC.
-        assert_eq!(asked_by(of("HTTP"), "HTTPS"), [(200, 200)]);
-        assert_eq!(asked_by(of("HTTPS"), "HTTPS"), [(12, 12)]);
-        assert_eq!(asked_by(of("HTTPS"), "HTTP"), [(12, 12)]);
-        assert_eq!(asked_by(of("HTTPS"), "TCP"), [(200, 200)]);
+        assert_eq!(codes_with_check(of("HTTP"), "HTTPS"), [(200, 200)]);
+        assert_eq!(codes_with_check(of("HTTPS"), "HTTPS"), [(12, 12)]);
+        assert_eq!(codes_with_check(of("HTTPS"), "HTTP"), [(12, 12)]);
+        assert_eq!(codes_with_check(of("HTTPS"), "TCP"), [(200, 200)]);
     }
 
     #[test]

@@ -80,7 +80,11 @@ struct EcrRepositoryDescription {
     encryption_configuration: Encryption,
 }
 
-fn told(state: &ClusterState, host: &str, repository: &Repository) -> EcrRepositoryDescription {
+fn to_description(
+    state: &ClusterState,
+    host: &str,
+    repository: &Repository,
+) -> EcrRepositoryDescription {
     let name = &repository.name;
     EcrRepositoryDescription {
         repository_arn: arn(state, name),
@@ -176,7 +180,7 @@ async fn create(api: &Api, request: CreateRepositoryRequest) -> Result<Value, Ap
     }
     let host = login::host(api, &state).await?;
     add(api, &repository).await?;
-    Ok(json!({"repository": told(&state, &host, &repository)}))
+    Ok(json!({"repository": to_description(&state, &host, &repository)}))
 }
 
 /// Stores a new repository.
@@ -215,7 +219,7 @@ async fn describe(api: &Api, request: DescribeRepositoriesRequest) -> Result<Val
     } else {
         (request.repository_names, None)
     };
-    let one = |name: &String| Ok(told(&state, &host, &found(&state, name)?));
+    let one = |name: &String| Ok(to_description(&state, &host, &found(&state, name)?));
     let repositories = names
         .iter()
         .map(one)
@@ -251,7 +255,7 @@ async fn delete(api: &Api, request: DeleteRepositoryRequest) -> Result<Value, Ap
         })
         .await?;
     let host = login::host(api, &state).await?;
-    Ok(json!({"repository": told(&state, &host, &before)}))
+    Ok(json!({"repository": to_description(&state, &host, &before)}))
 }
 
 #[derive(Debug, Default, Deserialize)]

@@ -47,7 +47,7 @@ pub(super) async fn import(
         }
     }
     let now = clock::now();
-    let said = certificate::read(own, private_key, &chain, &crypto::provider(), now)
+    let parsed_certificate = certificate::read(own, private_key, &chain, &crypto::provider(), now)
         .map_err(|error| Rejection::validation(error.to_string()))?;
     let replaces = replaced.is_some();
     if let Some(id) = &replaced {
@@ -65,7 +65,7 @@ pub(super) async fn import(
         .sealing
         .seal(&sealing::certificate(&id), private_key)
         .await?;
-    let certificate = said.with_key(id.clone(), sealed, now);
+    let certificate = parsed_certificate.with_key(id.clone(), sealed, now);
     let mut commands = vec![Command::ImportCertificate {
         certificate,
         replaces,

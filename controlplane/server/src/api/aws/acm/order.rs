@@ -104,7 +104,7 @@ pub(super) async fn request(
         made.map_err(no_key)?.pem(),
         key.serialize_pem().into_bytes(),
     );
-    let said =
+    let parsed_certificate =
         certificate::read(pem.as_bytes(), &key, &[], &crypto::provider(), now).map_err(no_key)?;
     let sealed = api
         .services
@@ -113,7 +113,7 @@ pub(super) async fn request(
         .await?;
     let place = document::replacement(&state, id.as_str(), &order)?;
     let import = Command::ImportCertificate {
-        certificate: said.with_key(id.clone(), sealed, now),
+        certificate: parsed_certificate.with_key(id.clone(), sealed, now),
         replaces: false,
     };
     let mut commands = vec![import, place];

@@ -11,7 +11,7 @@ use crate::clock;
 use crate::convert::seconds;
 use crate::error::{ApiError, already_exists, not_found};
 
-fn told(state: &ClusterState, prefix: &str, rule: &CacheRule) -> Value {
+fn to_json(state: &ClusterState, prefix: &str, rule: &CacheRule) -> Value {
     without_nulls(json!({
         "ecrRepositoryPrefix": prefix,
         "upstreamRegistryUrl": rule.upstream,
@@ -81,7 +81,7 @@ pub(super) async fn create(
             None => Ok(()),
         }
     });
-    Ok(told(&*created.await?, &prefix, &rule))
+    Ok(to_json(&*created.await?, &prefix, &rule))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -107,7 +107,7 @@ pub(super) async fn describe(
         .cache_rules
         .iter()
         .filter(|(prefix, _)| named.is_empty() || named.contains(prefix));
-    let rules = rules.map(|(prefix, rule)| (prefix.clone(), told(&state, prefix, rule)));
+    let rules = rules.map(|(prefix, rule)| (prefix.clone(), to_json(&state, prefix, rule)));
     let (rules, next) = page_of(rules, request.next_token.as_deref(), request.max_results)?;
     Ok(without_nulls(
         json!({"pullThroughCacheRules": rules, "nextToken": next}),
@@ -159,7 +159,7 @@ pub(super) async fn delete(
     request: DeletePullThroughCacheRuleRequest,
 ) -> Result<Value, ApiError> {
     let (state, prefix) = (api.read().await?, &request.ecr_repository_prefix);
-    let before = told(&state, prefix, found(&state, prefix)?);
+    let before = to_json(&state, prefix, found(&state, prefix)?);
     api.services
         .registry
         .configure(|settings| remove(settings, prefix))

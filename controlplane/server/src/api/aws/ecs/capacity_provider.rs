@@ -57,7 +57,7 @@ fn arn(api: &Api, name: &str) -> String {
     api.newest().arns().of("ecs", &resource)
 }
 
-fn told(api: &Api, provider: CapacityProvider) -> CapacityProviderDescription {
+fn to_description(api: &Api, provider: CapacityProvider) -> CapacityProviderDescription {
     let built_in = BUILT_IN_PROVIDERS
         .into_iter()
         .find(|name| *name == provider.name);
@@ -175,7 +175,7 @@ async fn create(api: &Api, request: CreateCapacityProviderRequest) -> Result<Val
     }
     let text = format!("The specified capacity provider '{name}' already exists.");
     document::create(api, name, &provider, "ClientException", &text).await?;
-    Ok(json!({"capacityProvider": told(api, provider)}))
+    Ok(json!({"capacityProvider": to_description(api, provider)}))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -202,7 +202,7 @@ async fn describe(api: &Api, request: DescribeCapacityProvidersRequest) -> Resul
     let all = built_in
         .into_iter()
         .chain(document::readable::<CapacityProvider>(&state));
-    let mut all = Vec::from_iter(all.map(|provider| told(api, provider)));
+    let mut all = Vec::from_iter(all.map(|provider| to_description(api, provider)));
     if request.cluster.is_some() {
         let cluster = state.active_cluster(&name::cluster(request.cluster.as_deref()))?;
         all.retain(|provider| {
@@ -256,7 +256,7 @@ async fn update(api: &Api, request: UpdateCapacityProviderRequest) -> Result<Val
         Ok(Some(provider))
     });
     let provider = document::find(&*state.await?, &name)?.ok_or_else(|| unknown(&name))?;
-    Ok(json!({"capacityProvider": told(api, provider)}))
+    Ok(json!({"capacityProvider": to_description(api, provider)}))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -293,7 +293,7 @@ async fn delete(api: &Api, request: DeleteCapacityProviderRequest) -> Result<Val
     Ok(json!({
         "capacityProvider": CapacityProviderDescription {
             status: "INACTIVE",
-            ..told(api, provider)
+            ..to_description(api, provider)
         },
     }))
 }

@@ -240,8 +240,8 @@ pub(super) fn found(
             name: Some(name.to_owned()),
             value: Some(value.to_owned()),
         };
-        let said = cluster.settings.iter();
-        described.settings = said.map(|(name, value)| setting(name, value)).collect();
+        let stored = cluster.settings.iter();
+        described.settings = stored.map(|(name, value)| setting(name, value)).collect();
         if described.settings.is_empty() {
             let (name, value) = DEFAULT_SETTING;
             described.settings.push(setting(name, value));

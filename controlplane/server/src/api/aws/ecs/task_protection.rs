@@ -65,7 +65,7 @@ fn named(
     Ok((found, failures))
 }
 
-fn told(state: &ClusterState, tasks: &[TaskId], failures: &[Failure]) -> Value {
+fn response(state: &ClusterState, tasks: &[TaskId], failures: &[Failure]) -> Value {
     let now = clock::now();
     let one = |task: &Task| {
         let until = task.protection(now);
@@ -83,7 +83,7 @@ async fn get(api: &Api, request: GetTaskProtectionRequest) -> Result<Value, ApiE
     within(request.tasks.len(), 100, "tasks")?;
     let state = api.read().await?;
     let (tasks, failures) = named(&state, request.cluster.as_deref(), &request.tasks)?;
-    Ok(told(&state, &tasks, &failures))
+    Ok(response(&state, &tasks, &failures))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -110,7 +110,7 @@ async fn update(api: &Api, request: UpdateTaskProtectionRequest) -> Result<Value
         .unwrap_or(false)
         .then_some(length);
     failures.extend(protect(api, &mut tasks, length).await?);
-    Ok(told(&api.newest(), &tasks, &failures))
+    Ok(response(&api.newest(), &tasks, &failures))
 }
 
 /// Protects tasks for `length`, or ends their protection. Removes the blocked tasks from `tasks`, and returns their failures.

@@ -68,7 +68,7 @@ pub(super) async fn create(
     }
     let listener = convert::to_proto(&state.arns(), state.listener(&id)?.as_ref());
     Ok(CreateListenerResponse {
-        listeners: told(api, vec![listener]),
+        listeners: for_client(api, vec![listener]),
     })
 }
 
@@ -107,7 +107,7 @@ pub(super) async fn describe(
         };
         let listeners: Result<Vec<_>, Rejection> = request.listener_arns.iter().map(find).collect();
         return Ok(DescribeListenersResponse {
-            listeners: told(api, listeners?),
+            listeners: for_client(api, listeners?),
         });
     }
     let of = request
@@ -130,7 +130,7 @@ pub(super) async fn describe(
         .into_iter()
         .map(|listener| convert::to_proto(&arns, &weights.described(listener)));
     Ok(DescribeListenersResponse {
-        listeners: told(api, listed.collect()),
+        listeners: for_client(api, listed.collect()),
     })
 }
 
@@ -149,12 +149,12 @@ pub(super) async fn modify(
 ) -> Result<ModifyListenerResponse, ApiError> {
     let listener = changed(api, request).await?;
     Ok(ModifyListenerResponse {
-        listeners: told(api, vec![listener]),
+        listeners: for_client(api, vec![listener]),
     })
 }
 
 /// Removes non-AWS fields for AWS clients, which read attributes with a separate operation.
-fn told(api: &Api, mut listeners: Vec<Listener>) -> Vec<Listener> {
+fn for_client(api: &Api, mut listeners: Vec<Listener>) -> Vec<Listener> {
     if api.context.dialect.is_aws() {
         for listener in &mut listeners {
             listener.attributes.clear();

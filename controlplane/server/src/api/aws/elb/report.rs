@@ -30,13 +30,13 @@ pub(in crate::api) async fn newest(node: &Node, leader_terms: &LeaderTerms) -> V
             .map(|report| report.as_ref().clone())
             .collect();
     }
-    let asked = async {
+    let call = async {
         let mut console = ConsoleClient::new(forward::channel(node).await?)
             .max_decoding_message_size(forward::MAX_RESPONSE);
         let request = forward::passed_on(DescribeTrafficRequest {});
         console.describe_traffic(request).await.ok()
     };
-    let answered = timeout(REPORT_TIMEOUT, asked).await.ok().flatten();
+    let answered = timeout(REPORT_TIMEOUT, call).await.ok().flatten();
     answered.map_or_else(Vec::new, |answer| answer.into_inner().load_balancer_nodes)
 }
 
@@ -66,9 +66,10 @@ pub(super) async fn remote_health(
     let reports = newest(&api.node, &api.services.leader_terms).await;
     let described = addresses.iter().map(|address| {
         let id = address.to_string();
-        let said = reports.iter().flat_map(|report| &report.targets);
-        let said = said.filter(|target| target.target_group_arn == group && target.target_id == id);
-        let worst = said.min_by_key(|target| target.state == "healthy");
+        let targets = reports.iter().flat_map(|report| &report.targets);
+        let targets =
+            targets.filter(|target| target.target_group_arn == group && target.target_id == id);
+        let worst = targets.min_by_key(|target| target.state == "healthy");
         let unhealthy = worst.filter(|target| !target.reason.is_empty());
         TargetHealthDescription {
             target: Some(TargetDescription {
@@ -99,8 +100,8 @@ pub(super) async fn refusal(
     revision: u64,
     before: &[NodeReport],
 ) -> Option<String> {
-    let told = |report: &NodeReport| port_error(report, port);
-    let before = before.iter().filter(|report| told(report).is_some());
+    let error_in = |report: &NodeReport| port_error(report, port);
+    let before = before.iter().filter(|report| error_in(report).is_some());
     let before: BTreeSet<&str> = before.map(|report| &*report.node_id).collect();
     let until = Instant::now() + PORT_OPEN_TIMEOUT;
     while Instant::now() < until {
@@ -108,7 +109,7 @@ pub(super) async fn refusal(
         let mut news = reports
             .iter()
             .filter(|report| !before.contains(&*report.node_id));
-        if let Some(refusal) = news.find_map(told) {
+        if let Some(refusal) = news.find_map(error_in) {
             return Some(refusal);
         }
         if reports

@@ -74,7 +74,7 @@ pub(super) async fn create(
         .extend(Tags::new(&request.tags).into_command(TaggedResource::TargetGroup(name.clone())));
     let state = api.write_all(commands).await?;
     Ok(CreateTargetGroupResponse {
-        target_groups: told(api, described(&state, &[name])?),
+        target_groups: for_client(api, described(&state, &[name])?),
     })
 }
 
@@ -88,7 +88,7 @@ pub(super) async fn modify(
     request: ModifyTargetGroupRequest,
 ) -> Result<ModifyTargetGroupResponse, ApiError> {
     Ok(ModifyTargetGroupResponse {
-        target_groups: told(api, changed(api, &request).await?),
+        target_groups: for_client(api, changed(api, &request).await?),
     })
 }
 
@@ -179,7 +179,7 @@ fn trials_of_check(state: &ClusterState, command: &Command) -> Vec<Command> {
 }
 
 /// Removes non-AWS fields for AWS clients, which read attributes with a separate operation.
-fn told(api: &Api, mut groups: Vec<elb::TargetGroup>) -> Vec<elb::TargetGroup> {
+fn for_client(api: &Api, mut groups: Vec<elb::TargetGroup>) -> Vec<elb::TargetGroup> {
     if api.context.dialect.is_aws() {
         for group in &mut groups {
             group.attributes.clear();
@@ -244,7 +244,7 @@ pub(super) async fn describe(
         names = state.target_groups.keys().cloned().collect();
     }
     Ok(DescribeTargetGroupsResponse {
-        target_groups: told(api, blocking(move || described(&state, &names)).await?),
+        target_groups: for_client(api, blocking(move || described(&state, &names)).await?),
     })
 }
 

@@ -160,7 +160,7 @@ fn describe(state: &ClusterState, profile: &InstanceProfile) -> Value {
         "Arn": format!("arn:aws:iam::{}:instance-profile{path}{name}", state.identity.account),
         "Path": path,
         "CreateDate": date(profile.created_at),
-        "Roles": Vec::from_iter(roles.map(|role| super::role::told(state, role))),
+        "Roles": Vec::from_iter(roles.map(|role| super::role::to_description(state, role))),
         "Tags": Tags::print::<Vec<Tag>>(&profile.tags),
     })
 }

@@ -120,7 +120,7 @@ fn attachments(state: &ClusterState, arn: &str) -> usize {
     roles.count() + user::with_policy(state, arn).count()
 }
 
-fn told(state: &ClusterState, policy: ManagedPolicy) -> PolicyDescription {
+fn to_description(state: &ClusterState, policy: ManagedPolicy) -> PolicyDescription {
     let arn = arn_of(state, &policy);
     PolicyDescription {
         attachment_count: attachments(state, &arn),
@@ -228,7 +228,7 @@ async fn create(api: &Api, request: CreatePolicyRequest) -> Result<Value, ApiErr
     };
     let text = format!("A policy called {name} already exists. Duplicate names are not allowed.");
     let state = document::create(api, name, &policy, "EntityAlreadyExists", &text).await?;
-    let policy = told(&state, policy);
+    let policy = to_description(&state, policy);
     Ok(json!({"Policy": policy}))
 }
 
@@ -245,7 +245,7 @@ async fn get(api: &Api, request: PolicyRequest) -> Result<Value, ApiError> {
         policies::managed_policy(&state, arn).ok_or_else(|| unknown(arn))?;
         describe_aws_managed(&state, arn)
     } else {
-        told(&state, found(&state, arn)?)
+        to_description(&state, found(&state, arn)?)
     };
     Ok(json!({"Policy": policy}))
 }
@@ -266,7 +266,7 @@ async fn list(api: &Api, request: ListPoliciesRequest) -> Result<Value, ApiError
     let scope = request.scope.unwrap_or_else(|| "All".to_owned());
     let mut policies: Vec<PolicyDescription> = document::readable(&state)
         .into_iter()
-        .map(|policy| told(&state, policy))
+        .map(|policy| to_description(&state, policy))
         .collect();
     if scope == "AWS" {
         policies.clear();

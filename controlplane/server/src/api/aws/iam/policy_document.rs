@@ -149,8 +149,8 @@ mod tests {
                 "Resource must have an ARN or *",
             ),
         ] {
-            let told = check(document, false).unwrap_err().message;
-            assert!(told.contains(expected), "{document}: {told}");
+            let message = check(document, false).unwrap_err().message;
+            assert!(message.contains(expected), "{document}: {message}");
         }
     }
 }

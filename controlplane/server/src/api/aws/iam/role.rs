@@ -197,7 +197,7 @@ async fn list(api: &Api, request: ListRolesRequest) -> Result<Value, ApiError> {
     let page: Vec<Role> = roles
         .by_ref()
         .take(max)
-        .map(|role| told(&state, role))
+        .map(|role| to_description(&state, role))
         .collect();
     let is_truncated = roles.next().is_some();
     let last = page.last().map(|role| role.role_name.clone());
@@ -231,11 +231,11 @@ pub(super) async fn changed(
 }
 
 fn found(state: &ClusterState, name: &RoleName) -> Result<Value, ApiError> {
-    let role = told(state, state.role(name)?);
+    let role = to_description(state, state.role(name)?);
     Ok(json!({"Role": role}))
 }
 
-pub(super) fn told(state: &ClusterState, role: &Kept) -> Role {
+pub(super) fn to_description(state: &ClusterState, role: &Kept) -> Role {
     Role {
         path: role.path.clone(),
         role_name: role.name.to_string(),

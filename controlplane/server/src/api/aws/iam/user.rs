@@ -70,7 +70,7 @@ struct UserDescription {
     tags: Vec<Tag>,
 }
 
-fn told(state: &ClusterState, user: User) -> UserDescription {
+fn to_description(state: &ClusterState, user: User) -> UserDescription {
     UserDescription {
         arn: arn(state, &user.name),
         path: user.path,
@@ -140,7 +140,7 @@ async fn create(api: &Api, request: CreateUserRequest) -> Result<Value, ApiError
         }))
     });
     let state = state.await?;
-    let user = told(&state, found(&state, name)?);
+    let user = to_description(&state, found(&state, name)?);
     Ok(json!({"User": user}))
 }
 
@@ -179,7 +179,7 @@ async fn get(api: &Api, request: UserRequest) -> Result<Value, ApiError> {
     let own = api.context.caller.name();
     let name = request.user_name.as_deref().unwrap_or(own);
     let user = match document::find(&state, name)? {
-        Some(user) => told(&state, user),
+        Some(user) => to_description(&state, user),
         None if name == own => UserDescription {
             path: "/".to_owned(),
             user_name: name.to_owned(),
@@ -209,7 +209,7 @@ async fn list(api: &Api, request: ListUsersRequest) -> Result<Value, ApiError> {
     let users = document::readable::<User>(&state).into_iter();
     let users = users.filter(|user| user.path.starts_with(&prefix));
     Ok(json!({
-        "Users": users.map(|user| told(&state, user)).collect::<Vec<_>>(),
+        "Users": users.map(|user| to_description(&state, user)).collect::<Vec<_>>(),
         "IsTruncated": false,
     }))
 }

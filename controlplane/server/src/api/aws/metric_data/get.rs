@@ -372,12 +372,12 @@ pub(super) async fn statistics(
             .read(move |store| cloudwatch::read(store, &query, unit.as_deref()))
             .await?;
         for point in points {
-            let told = datapoints.entry(point.at).or_default();
-            (told.timestamp, told.unit) = (point.at, unit.clone());
+            let datapoint = datapoints.entry(point.at).or_default();
+            (datapoint.timestamp, datapoint.unit) = (point.at, unit.clone());
             let values = if is_extended {
-                &mut told.extended_statistics
+                &mut datapoint.extended_statistics
             } else {
-                &mut told.statistics
+                &mut datapoint.statistics
             };
             values.insert(name.clone(), point.value);
         }

@@ -232,7 +232,7 @@ pub(super) fn permissions(
     egress: bool,
     account: &str,
 ) -> Vec<PermissionDescription> {
-    let mut told: Vec<PermissionDescription> = Vec::new();
+    let mut descriptions: Vec<PermissionDescription> = Vec::new();
     for rule in rules.iter().filter(|rule| rule.egress == egress) {
         let same = |permission: &PermissionDescription| {
             (
@@ -241,16 +241,16 @@ pub(super) fn permissions(
                 permission.to_port,
             ) == (&rule.protocol, rule.from, rule.to)
         };
-        let at = told.iter().position(same).unwrap_or_else(|| {
-            told.push(PermissionDescription {
+        let at = descriptions.iter().position(same).unwrap_or_else(|| {
+            descriptions.push(PermissionDescription {
                 ip_protocol: rule.protocol.clone(),
                 from_port: rule.from,
                 to_port: rule.to,
                 ..PermissionDescription::default()
             });
-            told.len() - 1
+            descriptions.len() - 1
         });
-        let (permission, description) = (&mut told[at], rule.description.clone());
+        let (permission, description) = (&mut descriptions[at], rule.description.clone());
         match rule.peer.clone() {
             Peer::Ipv4(cidr_ip) => permission.ip_ranges.push(IpRange {
                 cidr_ip,
@@ -273,7 +273,7 @@ pub(super) fn permissions(
             }
         }
     }
-    told
+    descriptions
 }
 
 pub(super) fn describe_rule(
@@ -326,10 +326,13 @@ mod tests {
         rules.extend(tcp(80, "192.168.0.0/16").rules(false).unwrap());
         rules.extend(tcp(443, "10.0.0.0/8").rules(false).unwrap());
         rules.push(Rule::everywhere(id::security_group_rule()));
-        let told = permissions(&rules, false, "1");
-        let ports: Vec<_> = told.iter().map(|permission| permission.from_port).collect();
+        let descriptions = permissions(&rules, false, "1");
+        let ports: Vec<_> = descriptions
+            .iter()
+            .map(|permission| permission.from_port)
+            .collect();
         assert_eq!(ports, [Some(80), Some(443)]);
-        assert_eq!(told[0].ip_ranges.len(), 2);
+        assert_eq!(descriptions[0].ip_ranges.len(), 2);
         assert_eq!(permissions(&rules, true, "1").len(), 1);
         assert!(rules[0].to_string().contains("TCP, from port: 80"));
     }

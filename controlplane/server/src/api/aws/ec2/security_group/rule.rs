@@ -129,10 +129,10 @@ async fn authorize(
         Ok(())
     });
     let group = group.await?;
-    let told = rules
+    let descriptions = rules
         .iter()
         .map(|rule| describe_rule(rule, &group.id, &state));
-    Ok(json!({"return": true, "securityGroupRuleSet": told.collect::<Vec<_>>()}))
+    Ok(json!({"return": true, "securityGroupRuleSet": descriptions.collect::<Vec<_>>()}))
 }
 
 pub(in crate::api::aws::ec2) async fn revoke_ingress(

@@ -95,7 +95,7 @@ pub(super) async fn modify(
         }
         Ok(())
     });
-    Ok(told(&settings.await?))
+    Ok(response(&settings.await?))
 }
 
 fn check(attribute: &Attribute, defaults: Defaults) -> Result<(), Rejection> {
@@ -127,10 +127,10 @@ pub(super) async fn describe(
 ) -> Result<Value, ApiError> {
     let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
     let state = api.read().await?;
-    Ok(told(&state.load_balancer(&name)?.settings))
+    Ok(response(&state.load_balancer(&name)?.settings))
 }
 
-fn told(settings: &LoadBalancerSettings) -> Value {
+fn response(settings: &LoadBalancerSettings) -> Value {
     let changed = &settings.attributes;
     let attributes = defaults(settings).iter().map(|(key, usual)| Attribute {
         key: (*key).to_owned(),
