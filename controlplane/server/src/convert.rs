@@ -92,3 +92,40 @@ pub(crate) fn is_name(name: &str, length: RangeInclusive<usize>, punctuation: &s
 pub(crate) fn passes(filter: Option<&String>, value: &str) -> bool {
     filter.is_none_or(|wanted| wanted == value)
 }
+
+/// Returns the value that an optional field of ECS names. The error lists the known names.
+pub(crate) fn enum_value<T, const KNOWN: usize>(
+    field: &str,
+    known: [(&str, T); KNOWN],
+    name: Option<&str>,
+) -> Result<Option<T>, Rejection> {
+    let Some(name) = name else {
+        return Ok(None);
+    };
+    let mut names = known.each_ref().map(|(name, _)| *name).join(", ");
+    if let Some(last) = names.rfind(", ") {
+        names.replace_range(last..=last, " or");
+    }
+
+    let unknown = |_| Rejection::invalid(format!("{field} '{name}' is unknown; use {names}."));
+    named(field, known, name).map(Some).map_err(unknown)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unknown_name_is_rejected_with_the_known_ones() {
+        let known = [("a", 1), ("b", 2), ("c", 3)];
+        assert_eq!(enum_value("mode", known, None).unwrap(), None);
+        assert_eq!(enum_value("mode", known, Some("b")).unwrap(), Some(2));
+
+        let message = enum_value("mode", known, Some("d")).unwrap_err().message;
+        assert_eq!(message, "mode 'd' is unknown; use a, b or c.");
+        let message = enum_value("mode", [("a", 1)], Some("d"))
+            .unwrap_err()
+            .message;
+        assert_eq!(message, "mode 'd' is unknown; use a.");
+    }
+}

@@ -11,6 +11,7 @@ use roadstead_core::state::task_definition::TaskDefinition;
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::ecs;
 
+use super::enum_value;
 use super::number::unsigned;
 use crate::convert::within;
 
@@ -105,14 +106,11 @@ pub(crate) fn strategy_to_proto(strategy: &Strategy) -> ecs::PlacementStrategy {
 }
 
 pub(crate) fn scheduling(given: Option<&str>) -> Result<Option<Scheduling>, Rejection> {
-    match given {
-        None => Ok(None),
-        Some("REPLICA") => Ok(Some(Scheduling::Replica)),
-        Some("DAEMON") => Ok(Some(Scheduling::Daemon)),
-        Some(other) => Err(Rejection::invalid(format!(
-            "schedulingStrategy '{other}' is unknown; use REPLICA or DAEMON."
-        ))),
-    }
+    let known = [
+        ("REPLICA", Scheduling::Replica),
+        ("DAEMON", Scheduling::Daemon),
+    ];
+    enum_value("schedulingStrategy", known, given)
 }
 
 /// Returns a new service's desired count and default deployment configuration.

@@ -240,6 +240,11 @@ fn pair(name: &str, value: &str) -> ecs::KeyValuePair {
     }
 }
 
+pub(super) fn pair_from_proto(pair: ecs::KeyValuePair) -> (String, String) {
+    let name = pair.name.unwrap_or_default();
+    (name, pair.value.unwrap_or_default())
+}
+
 /// The containers in the definition's order; one that the agent has not reported yet is PENDING.
 fn containers(
     state: &ClusterState,
@@ -356,12 +361,6 @@ fn signed(number: Option<u32>) -> Option<i32> {
 pub(crate) fn override_from_proto(
     given: ecs::ContainerOverride,
 ) -> Result<ContainerOverride, Rejection> {
-    let pair = |pair: ecs::KeyValuePair| {
-        (
-            pair.name.unwrap_or_default(),
-            pair.value.unwrap_or_default(),
-        )
-    };
     let size = Size {
         ephemeral_storage_gib: None,
         gpus: gpu::from_proto(&given.resource_requirements)?,
@@ -375,7 +374,7 @@ pub(crate) fn override_from_proto(
     Ok(ContainerOverride {
         name: given.name.unwrap_or_default(),
         command: given.command,
-        environment: given.environment.into_iter().map(pair).collect(),
+        environment: given.environment.into_iter().map(pair_from_proto).collect(),
         size,
         environment_files: files_from_proto(given.environment_files)?,
     })

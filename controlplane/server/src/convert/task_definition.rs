@@ -18,9 +18,16 @@ use roadstead_core::state::task_definition::{
 use roadstead_proto::ecs;
 
 use super::tag::Tags;
-use super::{count, placement, seconds};
+use super::{count, enum_value, placement, seconds};
 pub(crate) use container::to_proto as container_to_proto;
 pub(crate) use volume::to_proto as volume_to_proto;
+
+const PID_MODES: [(&str, PidMode); 2] = [("host", PidMode::Host), ("task", PidMode::Task)];
+const IPC_MODES: [(&str, IpcMode); 3] = [
+    ("host", IpcMode::Host),
+    ("task", IpcMode::Task),
+    ("none", IpcMode::None),
+];
 
 /// Parses a `RegisterTaskDefinition` request. Unsupported settings are rejected by name.
 pub(crate) fn from_request(
@@ -86,8 +93,8 @@ pub(crate) fn from_request(
             .into_iter()
             .map(volume::from_proto)
             .collect::<Result<_, _>>()?,
-        pid_mode: pid_mode_from_proto(given(pid_mode).as_deref())?,
-        ipc_mode: ipc_mode_from_proto(given(ipc_mode).as_deref())?,
+        pid_mode: choice("pidMode", PID_MODES, pid_mode)?,
+        ipc_mode: choice("ipcMode", IPC_MODES, ipc_mode)?,
         placement_constraints: placement::constraints(&placement_constraints)?,
         for_daemons: false,
         extensions: super::mirror::to_stored(&roadstead, "roadstead")?,
@@ -106,44 +113,16 @@ pub(super) fn storage_to_proto(gib: u32) -> ecs::EphemeralStorage {
     ecs::EphemeralStorage { size_in_gi_b }
 }
 
-fn pid_mode_from_proto(mode: Option<&str>) -> Result<Option<PidMode>, Rejection> {
-    match mode {
-        None => Ok(None),
-        Some("host") => Ok(Some(PidMode::Host)),
-        Some("task") => Ok(Some(PidMode::Task)),
-        Some(other) => Err(Rejection::client(format!(
-            "pidMode '{other}' is unknown; use host or task."
-        ))),
-    }
-}
-
-fn ipc_mode_from_proto(mode: Option<&str>) -> Result<Option<IpcMode>, Rejection> {
-    match mode {
-        None => Ok(None),
-        Some("host") => Ok(Some(IpcMode::Host)),
-        Some("task") => Ok(Some(IpcMode::Task)),
-        Some("none") => Ok(Some(IpcMode::None)),
-        Some(other) => Err(Rejection::client(format!(
-            "ipcMode '{other}' is unknown; use host, task or none."
-        ))),
-    }
-}
-
 fn platform_from_proto(platform: ecs::RuntimePlatform) -> Result<RuntimePlatform, Rejection> {
     let ecs::RuntimePlatform {
         cpu_architecture,
         operating_system_family,
     } = platform;
-    let cpu_architecture = match given(cpu_architecture).as_deref() {
-        None => None,
-        Some("X86_64") => Some(CpuArchitecture::X86_64),
-        Some("ARM64") => Some(CpuArchitecture::Arm64),
-        Some(other) => {
-            return Err(Rejection::client(format!(
-                "runtimePlatform.cpuArchitecture '{other}' is unknown; use X86_64 or ARM64."
-            )));
-        }
-    };
+    let known = [
+        ("X86_64", CpuArchitecture::X86_64),
+        ("ARM64", CpuArchitecture::Arm64),
+    ];
+    let cpu_architecture = choice("runtimePlatform.cpuArchitecture", known, cpu_architecture)?;
     let operating_system_family = match given(operating_system_family).as_deref() {
         None => None,
         Some("LINUX") => Some(OperatingSystemFamily::Linux),
@@ -251,6 +230,16 @@ pub(crate) fn network_mode(mode: NetworkMode) -> &'static str {
         NetworkMode::Awsvpc => "awsvpc",
         NetworkMode::None => "none",
     }
+}
+
+/// Like [`enum_value`], with the exception that ECS uses for task definitions. An empty name is absent.
+fn choice<T, const KNOWN: usize>(
+    field: &str,
+    known: [(&str, T); KNOWN],
+    name: Option<String>,
+) -> Result<Option<T>, Rejection> {
+    let value = enum_value(field, known, given(name).as_deref());
+    value.map_err(|rejection| Rejection::client(rejection.message))
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use super::request::all;
 use crate::convert::number::unsigned;
 use crate::convert::tag::Tags;
 use crate::convert::task::volume;
-use crate::convert::{count, placement};
+use crate::convert::{count, enum_value, placement};
 
 /// ECS's length limit for a service's `clientToken`.
 const MAX_TOKEN_LENGTH: usize = 36;
@@ -190,15 +190,12 @@ pub(crate) fn strategy_to_proto(
 }
 
 pub(crate) fn propagate_tags(given: Option<&str>) -> Result<Option<PropagateTags>, Rejection> {
-    match given {
-        None => Ok(None),
-        Some("NONE") => Ok(Some(PropagateTags::None)),
-        Some("SERVICE") => Ok(Some(PropagateTags::Service)),
-        Some("TASK_DEFINITION") => Ok(Some(PropagateTags::TaskDefinition)),
-        Some(other) => Err(Rejection::invalid(format!(
-            "propagateTags '{other}' is unknown; use SERVICE, TASK_DEFINITION or NONE."
-        ))),
-    }
+    let known = [
+        ("SERVICE", PropagateTags::Service),
+        ("TASK_DEFINITION", PropagateTags::TaskDefinition),
+        ("NONE", PropagateTags::None),
+    ];
+    enum_value("propagateTags", known, given)
 }
 
 /// Parses a network configuration. An empty one counts as absent, because Terraform aborts on an empty one in a
@@ -242,14 +239,7 @@ pub(super) fn network_to_proto(settings: &ServiceSettings) -> Option<ecs::Networ
 }
 
 fn switch(given: Option<&str>, field: &str) -> Result<Option<bool>, Rejection> {
-    match given {
-        None => Ok(None),
-        Some("ENABLED") => Ok(Some(true)),
-        Some("DISABLED") => Ok(Some(false)),
-        Some(other) => Err(Rejection::invalid(format!(
-            "{field} '{other}' is unknown; use ENABLED or DISABLED."
-        ))),
-    }
+    enum_value(field, [("ENABLED", true), ("DISABLED", false)], given)
 }
 
 fn switch_to_proto(on: bool) -> &'static str {

@@ -7,7 +7,7 @@ use roadstead_core::state::task_definition::{
 };
 use roadstead_proto::ecs;
 
-use super::{given, gpu};
+use super::{choice, given, gpu};
 use crate::convert::count;
 use crate::convert::number::unsigned;
 
@@ -39,11 +39,9 @@ fn firelens_from_proto(router: ecs::FirelensConfiguration) -> Result<Firelens, R
 }
 
 pub(crate) fn files_from_proto(files: Vec<ecs::EnvironmentFile>) -> Result<Vec<String>, Rejection> {
-    let arn = |ecs::EnvironmentFile { value, r#type }| match given(r#type) {
-        Some(other) if other != "s3" => Err(Rejection::client(format!(
-            "environmentFiles.type '{other}' is unknown; use s3."
-        ))),
-        Some(_) | None => Ok(value.unwrap_or_default()),
+    let arn = |file: ecs::EnvironmentFile| {
+        choice("environmentFiles.type", [("s3", ())], file.r#type)?;
+        Ok(file.value.unwrap_or_default())
     };
     files.into_iter().map(arn).collect()
 }
@@ -60,16 +58,8 @@ pub(super) fn from_proto(
 ) -> Result<AdvancedParameters, Rejection> {
     let credentials = container.repository_credentials;
     let depends_on = container.depends_on.into_iter().map(dependency);
-    let version_consistency = match given(container.version_consistency).as_deref() {
-        None => None,
-        Some("enabled") => Some(true),
-        Some("disabled") => Some(false),
-        Some(other) => {
-            return Err(Rejection::client(format!(
-                "versionConsistency '{other}' is unknown; use enabled or disabled."
-            )));
-        }
-    };
+    let known = [("enabled", true), ("disabled", false)];
+    let version_consistency = choice("versionConsistency", known, container.version_consistency)?;
     Ok(AdvancedParameters {
         extensions: None,
         mount_points: each(container.mount_points, |mount| MountPoint {

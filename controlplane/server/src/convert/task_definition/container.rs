@@ -9,9 +9,10 @@ use roadstead_core::state::task_definition::{
 use roadstead_logs::multiline;
 use roadstead_proto::ecs;
 
-use super::{advanced, given};
+use super::{advanced, choice, given};
 use crate::convert::count;
 use crate::convert::number::{port, unsigned};
+use crate::convert::task::pair_from_proto;
 
 pub(super) fn from_proto(
     container: ecs::ContainerDefinition,
@@ -74,12 +75,7 @@ pub(super) fn from_proto(
         .into_iter()
         .map(|mapping| port_mapping_from_proto(mapping, network_mode))
         .collect();
-    let pair = |pair: ecs::KeyValuePair| {
-        (
-            pair.name.unwrap_or_default(),
-            pair.value.unwrap_or_default(),
-        )
-    };
+
     Ok(ContainerDefinition {
         name: name.unwrap_or_default(),
         image: image.unwrap_or_default(),
@@ -88,7 +84,7 @@ pub(super) fn from_proto(
         memory_reservation_mib: unsigned(memory_reservation, "memoryReservation")?,
         essential: essential.unwrap_or(true),
         port_mappings: mappings?,
-        environment: environment.into_iter().map(pair).collect(),
+        environment: environment.into_iter().map(pair_from_proto).collect(),
         command,
         entry_point,
         user: given(user),
@@ -127,17 +123,12 @@ fn port_mapping_from_proto(
             )));
         }
     };
-    let app_protocol = match given(app_protocol).as_deref() {
-        None => None,
-        Some("http") => Some(AppProtocol::Http),
-        Some("http2") => Some(AppProtocol::Http2),
-        Some("grpc") => Some(AppProtocol::Grpc),
-        Some(other) => {
-            return Err(Rejection::client(format!(
-                "appProtocol '{other}' is unknown; use http, http2 or grpc."
-            )));
-        }
-    };
+    let known = [
+        ("http", AppProtocol::Http),
+        ("http2", AppProtocol::Http2),
+        ("grpc", AppProtocol::Grpc),
+    ];
+    let app_protocol = choice("appProtocol", known, app_protocol)?;
     Ok(PortMapping {
         container_port,
         host_port,

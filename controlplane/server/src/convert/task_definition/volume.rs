@@ -6,7 +6,7 @@ use roadstead_core::state::task_definition::{
 };
 use roadstead_proto::ecs;
 
-use super::given;
+use super::{choice, given};
 
 pub(super) fn from_proto(volume: ecs::Volume) -> Result<Volume, Rejection> {
     let ecs::Volume {
@@ -53,18 +53,9 @@ pub(super) fn from_proto(volume: ecs::Volume) -> Result<Volume, Rejection> {
 }
 
 fn docker_from_proto(docker: ecs::DockerVolumeConfiguration) -> Result<DockerVolume, Rejection> {
-    let shared = match given(docker.scope).as_deref() {
-        None => None,
-        Some("task") => Some(false),
-        Some("shared") => Some(true),
-        Some(other) => {
-            return Err(Rejection::client(format!(
-                "dockerVolumeConfiguration.scope '{other}' is unknown; use task or shared."
-            )));
-        }
-    };
+    let scopes = [("task", false), ("shared", true)];
     Ok(DockerVolume {
-        shared,
+        shared: choice("dockerVolumeConfiguration.scope", scopes, docker.scope)?,
         autoprovision: docker.autoprovision,
         driver: given(docker.driver),
         driver_opts: docker.driver_opts,

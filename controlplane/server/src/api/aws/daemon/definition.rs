@@ -9,12 +9,12 @@ use roadstead_proto::ecs::{ContainerDefinition, RegisterTaskDefinitionRequest, T
 use serde::{Deserialize, Serialize, Serializer, ser};
 use serde_json::{Value, json};
 
-use crate::api::aws::ecs::task_definition::checked;
+use crate::api::aws::ecs::task_definition::{checked, is_descending};
 use crate::api::aws::without_nulls;
 use crate::api::page::{Item, PaginationParams, page};
 use crate::api::{Api, operations};
 use crate::clock;
-use crate::convert::{given, name, passes, seconds, task_definition as convert};
+use crate::convert::{enum_value, given, name, passes, seconds, task_definition as convert};
 use crate::error::ApiError;
 
 operations! {
@@ -100,8 +100,8 @@ pub(crate) fn content(
     request: RegisterDaemonTaskDefinitionRequest,
 ) -> Result<NewTaskDefinition, Rejection> {
     let mode = |given: Option<String>, field| {
-        let mode = one_of(given.as_deref(), field, &["none", "shared"])?;
-        Ok::<_, Rejection>((mode == Some("shared")).then(|| "host".to_owned()))
+        let is_shared = enum_value(field, [("none", false), ("shared", true)], given.as_deref())?;
+        Ok::<_, Rejection>((is_shared == Some(true)).then(|| "host".to_owned()))
     };
     let ordinary = checked(RegisterTaskDefinitionRequest {
         family: request.family,
@@ -120,20 +120,6 @@ pub(crate) fn content(
         for_daemons: true,
         ..ordinary
     })
-}
-
-fn one_of<'a>(
-    given: Option<&'a str>,
-    field: &str,
-    known: &[&str],
-) -> Result<Option<&'a str>, Rejection> {
-    match given {
-        Some(other) if !known.contains(&other) => Err(Rejection::invalid(format!(
-            "{field} '{other}' is unknown; use {}.",
-            known.join(" or ")
-        ))),
-        given => Ok(given),
-    }
 }
 
 async fn register(
@@ -260,19 +246,11 @@ struct Summary {
 }
 
 async fn list(api: &Api, request: ListDaemonTaskDefinitionsRequest) -> Result<Value, ApiError> {
-    let status = one_of(
-        request.status.as_deref(),
-        "status",
-        &["ACTIVE", "DELETE_IN_PROGRESS", "ALL"],
-    )?
-    .unwrap_or("ACTIVE");
-    let only_last = one_of(
-        request.revision.as_deref(),
-        "revision",
-        &["LAST_REGISTERED"],
-    )?
-    .is_some();
-    let descending = one_of(request.sort.as_deref(), "sort", &["ASC", "DESC"])? == Some("DESC");
+    let statuses = ["ACTIVE", "DELETE_IN_PROGRESS", "ALL"].map(|name| (name, name));
+    let status = enum_value("status", statuses, request.status.as_deref())?.unwrap_or("ACTIVE");
+    let revision = request.revision.as_deref();
+    let only_last = enum_value("revision", [("LAST_REGISTERED", ())], revision)?.is_some();
+    let descending = is_descending(request.sort.as_deref())?;
     let state = api.read().await?;
     let wanted = state
         .task_definitions

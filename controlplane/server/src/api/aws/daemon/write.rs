@@ -14,7 +14,7 @@ use roadstead_proto::ecs::{
 
 use super::{DEPLOYMENT, arn_within, find, read};
 use crate::api::Api;
-use crate::convert::{given, name, service as convert, within};
+use crate::convert::{enum_value, given, name, service as convert, within};
 use crate::error::ApiError;
 use crate::launch::resolve_in;
 use crate::{clock, id};
@@ -56,7 +56,7 @@ pub(super) async fn create(
         scheduling_strategy: Some("DAEMON".to_owned()),
         deployment_configuration: Some(rollout(&configuration)?),
         tags: request.tags,
-        propagate_tags: propagate_tags(request.propagate_tags)?,
+        propagate_tags: propagate_tags(request.propagate_tags.as_deref())?,
         enable_ecs_managed_tags: request.enable_ecs_managed_tags,
         enable_execute_command: request.enable_execute_command,
         ..Default::default()
@@ -101,7 +101,7 @@ pub(super) async fn update(
     let configuration = request.deployment_configuration.unwrap_or_default();
     let as_service = ecs::UpdateServiceRequest {
         deployment_configuration: Some(rollout(&configuration)?),
-        propagate_tags: propagate_tags(request.propagate_tags)?,
+        propagate_tags: propagate_tags(request.propagate_tags.as_deref())?,
         enable_ecs_managed_tags: request.enable_ecs_managed_tags,
         enable_execute_command: request.enable_execute_command,
         ..Default::default()
@@ -251,12 +251,7 @@ fn bake_minutes(given: &DaemonDeploymentConfiguration) -> Result<Option<u32>, Re
     checked.transpose()
 }
 
-fn propagate_tags(given: Option<String>) -> Result<Option<String>, Rejection> {
-    match given.as_deref() {
-        None | Some("NONE") => Ok(given),
-        Some("DAEMON") => Ok(Some("SERVICE".to_owned())),
-        Some(other) => Err(Rejection::invalid(format!(
-            "propagateTags '{other}' is unknown; use DAEMON or NONE."
-        ))),
-    }
+fn propagate_tags(given: Option<&str>) -> Result<Option<String>, Rejection> {
+    let known = [("DAEMON", "SERVICE"), ("NONE", "NONE")];
+    Ok(enum_value("propagateTags", known, given)?.map(str::to_owned))
 }

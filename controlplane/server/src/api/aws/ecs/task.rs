@@ -15,7 +15,7 @@ use crate::api::page::{PaginationParams, last_name, sorted_page};
 use crate::api::{Api, missing};
 use crate::clock;
 use crate::convert::service::settings;
-use crate::convert::{name, task as convert, within};
+use crate::convert::{enum_value, name, task as convert, within};
 use crate::error::ApiError;
 
 const MAX_REASON_LENGTH: usize = 255;
@@ -108,15 +108,12 @@ struct Filter {
 
 impl Filter {
     fn new(state: &ClusterState, request: &ListTasksRequest) -> Result<Self, Rejection> {
-        let desired = match request.desired_status.as_deref() {
-            None | Some("RUNNING" | "PENDING") => DesiredStatus::Running,
-            Some("STOPPED") => DesiredStatus::Stopped,
-            Some(other) => {
-                return Err(Rejection::invalid(format!(
-                    "desiredStatus '{other}' is unknown; use RUNNING, PENDING or STOPPED."
-                )));
-            }
-        };
+        let statuses = [
+            ("RUNNING", DesiredStatus::Running),
+            ("PENDING", DesiredStatus::Running),
+            ("STOPPED", DesiredStatus::Stopped),
+        ];
+        let desired = enum_value("desiredStatus", statuses, request.desired_status.as_deref())?;
         let others = request.container_instance.is_some()
             || request.family.is_some()
             || request.service_name.is_some();
@@ -138,7 +135,7 @@ impl Filter {
             ));
         }
         Ok(Self {
-            desired,
+            desired: desired.unwrap_or(DesiredStatus::Running),
             instance: instance
                 .map(|text| name::container_instance(Some(text)))
                 .transpose()?,

@@ -28,7 +28,7 @@ use crate::api::Api;
 use crate::api::page::{Item, PaginationParams, sorted_page};
 use crate::clock;
 use crate::convert::tag::Tags;
-use crate::convert::{name, task_definition as convert};
+use crate::convert::{enum_value, name, task_definition as convert};
 use crate::error::ApiError;
 
 /// ECS limits a task definition to 64 KiB.
@@ -128,8 +128,8 @@ pub(super) async fn describe(
     api: &Api,
     request: DescribeTaskDefinitionRequest,
 ) -> Result<DescribeTaskDefinitionResponse, ApiError> {
-    if let Some(other) = request.include.iter().find(|field| *field != "TAGS") {
-        return Err(unknown("include", other, "TAGS").into());
+    for field in &request.include {
+        enum_value("include", [("TAGS", ())], Some(field))?;
     }
     let state = api.read().await?;
     let (family, revision) = name::revision(&state, request.task_definition.as_deref())?;
@@ -203,20 +203,14 @@ pub(super) async fn list(
     request: ListTaskDefinitionsRequest,
 ) -> Result<ListTaskDefinitionsResponse, ApiError> {
     let wants_unused = request.status() == "UNUSED" && !api.context.dialect.is_aws();
-    let status = match request.status.as_deref().filter(|_| !wants_unused) {
-        None | Some("ACTIVE") => RevisionKey::Active,
-        Some("INACTIVE") => RevisionKey::Inactive,
-        Some("DELETE_IN_PROGRESS") => RevisionKey::Deleted,
-        Some(other) => {
-            let known = "ACTIVE, INACTIVE or DELETE_IN_PROGRESS";
-            return Err(unknown("status", other, known).into());
-        }
-    };
-    let descending = match request.sort.as_deref() {
-        None | Some("ASC") => false,
-        Some("DESC") => true,
-        Some(other) => return Err(unknown("sort", other, "ASC or DESC").into()),
-    };
+    let statuses = [
+        ("ACTIVE", RevisionKey::Active),
+        ("INACTIVE", RevisionKey::Inactive),
+        ("DELETE_IN_PROGRESS", RevisionKey::Deleted),
+    ];
+    let status = request.status.as_deref().filter(|_| !wants_unused);
+    let status = enum_value("status", statuses, status)?.unwrap_or(RevisionKey::Active);
+    let descending = is_descending(request.sort.as_deref())?;
     let state = api.read().await?;
     let arns = state.arns();
     let wanted = PaginationParams {
@@ -280,12 +274,12 @@ pub(super) async fn families(
     request: ListTaskDefinitionFamiliesRequest,
 ) -> Result<ListTaskDefinitionFamiliesResponse, ApiError> {
     let state = api.read().await?;
-    let wanted: fn(bool) -> bool = match request.status.as_deref() {
-        None | Some("ALL") => |_| true,
-        Some("ACTIVE") => |active| active,
-        Some("INACTIVE") => |active| !active,
-        Some(other) => return Err(unknown("status", other, "ACTIVE, INACTIVE or ALL").into()),
-    };
+    let statuses = [
+        ("ACTIVE", Some(true)),
+        ("INACTIVE", Some(false)),
+        ("ALL", None),
+    ];
+    let wants_active = enum_value("status", statuses, request.status.as_deref())?.flatten();
     let prefix = request.family_prefix.unwrap_or_default();
     let pages = PaginationParams::hundred(request.next_token.as_deref(), request.max_results);
     let first = Family::new(pages.after()?.unwrap_or_default().max(&prefix));
@@ -293,13 +287,9 @@ pub(super) async fn families(
     let is_listed = |family: &&Family| {
         // Of a family whose revisions are all deleted, only the counter remains.
         let newest = state.revisions(family).next_back();
+        let is_active = || state.revisions(family).rev().any(|other| other.active());
         newest.is_some_and(|newest| !newest.content.for_daemons)
-            && wanted(
-                state
-                    .revisions(family)
-                    .rev()
-                    .any(|revision| revision.active()),
-            )
+            && wants_active.is_none_or(|wanted| wanted == is_active())
     };
     let all = state.families.range(first..).map(|(family, _)| family);
     let found = all
@@ -313,6 +303,6 @@ pub(super) async fn families(
     })
 }
 
-fn unknown(field: &str, value: &str, known: &str) -> Rejection {
-    Rejection::invalid(format!("{field} '{value}' is unknown; use {known}."))
+pub(in crate::api) fn is_descending(sort: Option<&str>) -> Result<bool, Rejection> {
+    Ok(enum_value("sort", [("ASC", false), ("DESC", true)], sort)?.unwrap_or(false))
 }
