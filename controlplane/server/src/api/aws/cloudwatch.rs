@@ -33,8 +33,8 @@ operations! {
         DeleteAlarms: delete, write(Global(Operator)).on(&[on::alarm]);
         SetAlarmState: state::set, write(Global(Operator)).on(&[on::alarm]);
         DescribeAlarmHistory: state::history, read(InAnyCluster(Viewer)).on(&[on::alarm]);
-        EnableAlarmActions: state::enable_actions, write(Global(Operator)).on(&[on::alarm]);
-        DisableAlarmActions: state::disable_actions, write(Global(Operator)).on(&[on::alarm]);
+        EnableAlarmActions: state::set_actions_enabled::<true>, write(Global(Operator)).on(&[on::alarm]);
+        DisableAlarmActions: state::set_actions_enabled::<false>, write(Global(Operator)).on(&[on::alarm]);
         ListTagsForResource: list_tags, read(InAnyCluster(Viewer)).on(&[on::alarm]);
         TagResource: add_tags, write(Global(Operator)).on(&[on::alarm]);
         UntagResource: remove_tags, write(Global(Operator)).on(&[on::alarm]);

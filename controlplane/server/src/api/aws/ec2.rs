@@ -29,6 +29,10 @@ use security_group::rule;
 use crate::api::operations;
 use crate::error::ApiError;
 
+/// The direction of a security group's rules.
+const INGRESS: bool = false;
+const EGRESS: bool = true;
+
 operations! {
     [aws(Ec2)] {
         DescribeRegions: zone::describe_regions, read(InAnyCluster(Viewer));
@@ -108,14 +112,14 @@ operations! {
         CreateSecurityGroup: security_group::create, write(Global(Operator));
         DescribeSecurityGroups: security_group::describe, read(InAnyCluster(Viewer)).on(&[on::security_group]);
         DescribeSecurityGroupRules: rule::describe_rules, read(InAnyCluster(Viewer));
-        AuthorizeSecurityGroupIngress: rule::authorize_ingress, write(Global(Operator)).on(&[on::security_group]);
-        AuthorizeSecurityGroupEgress: rule::authorize_egress, write(Global(Operator)).on(&[on::security_group]);
-        RevokeSecurityGroupIngress: rule::revoke_ingress, write(Global(Operator)).on(&[on::security_group]);
-        RevokeSecurityGroupEgress: rule::revoke_egress, write(Global(Operator)).on(&[on::security_group]);
+        AuthorizeSecurityGroupIngress: rule::authorize::<INGRESS>, write(Global(Operator)).on(&[on::security_group]);
+        AuthorizeSecurityGroupEgress: rule::authorize::<EGRESS>, write(Global(Operator)).on(&[on::security_group]);
+        RevokeSecurityGroupIngress: rule::revoke::<INGRESS>, write(Global(Operator)).on(&[on::security_group]);
+        RevokeSecurityGroupEgress: rule::revoke::<EGRESS>, write(Global(Operator)).on(&[on::security_group]);
         ModifySecurityGroupRules: rule::modify, write(Global(Operator)).on(&[on::security_group]);
-        UpdateSecurityGroupRuleDescriptionsIngress: rule::describe_ingress,
+        UpdateSecurityGroupRuleDescriptionsIngress: rule::update_descriptions::<INGRESS>,
             write(Global(Operator)).on(&[on::security_group]);
-        UpdateSecurityGroupRuleDescriptionsEgress: rule::describe_egress,
+        UpdateSecurityGroupRuleDescriptionsEgress: rule::update_descriptions::<EGRESS>,
             write(Global(Operator)).on(&[on::security_group]);
         DeleteSecurityGroup: security_group::delete, write(Global(Operator)).on(&[on::security_group]);
         DescribeImages: image::describe, read(InAnyCluster(Viewer));

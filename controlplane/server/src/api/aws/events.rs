@@ -27,8 +27,8 @@ operations! {
         DescribeRule: describe, read(Global(Viewer)).on(&[on::event_rule]);
         ListRules: list, read(Global(Viewer));
         DeleteRule: delete, write(Global(Operator)).on(&[on::event_rule]);
-        EnableRule: enable, write(Global(Operator)).on(&[on::event_rule]);
-        DisableRule: disable, write(Global(Operator)).on(&[on::event_rule]);
+        EnableRule: set_enabled::<true>, write(Global(Operator)).on(&[on::event_rule]);
+        DisableRule: set_enabled::<false>, write(Global(Operator)).on(&[on::event_rule]);
         PutTargets: target::put, write(Global(Operator)).on(&[on::event_rule]);
         RemoveTargets: target::remove, write(Global(Operator)).on(&[on::event_rule]);
         ListTargetsByRule: target::list, read(Global(Viewer)).on(&[on::event_rule]);
@@ -267,18 +267,13 @@ async fn delete(api: &Api, request: RuleRequest) -> Result<Value, ApiError> {
     .await
 }
 
-async fn enable(api: &Api, request: RuleRequest) -> Result<Value, ApiError> {
-    switch(api, &request, true).await
-}
-
-async fn disable(api: &Api, request: RuleRequest) -> Result<Value, ApiError> {
-    switch(api, &request, false).await
-}
-
-async fn switch(api: &Api, request: &RuleRequest, is_enabled: bool) -> Result<Value, ApiError> {
+async fn set_enabled<const ENABLED: bool>(
+    api: &Api,
+    request: RuleRequest,
+) -> Result<Value, ApiError> {
     change(api, &request.name, &request.event_bus_name, &|_, known| {
         Ok(Some(EventRule {
-            is_enabled,
+            is_enabled: ENABLED,
             ..known.ok_or_else(|| unknown_rule(&request.name))?
         }))
     })

@@ -71,28 +71,17 @@ pub(super) async fn set(api: &Api, request: SetAlarmStateRequest) -> Result<Noth
     set.await.map(|_| Nothing {})
 }
 
-pub(super) async fn enable_actions(
+pub(super) async fn set_actions_enabled<const ENABLED: bool>(
     api: &Api,
     request: AlarmNamesRequest,
 ) -> Result<Nothing, ApiError> {
-    switch(api, &request.alarm_names, true).await
-}
-
-pub(super) async fn disable_actions(
-    api: &Api,
-    request: AlarmNamesRequest,
-) -> Result<Nothing, ApiError> {
-    switch(api, &request.alarm_names, false).await
-}
-
-async fn switch(api: &Api, names: &[String], enabled: bool) -> Result<Nothing, ApiError> {
-    within(names.len(), MAX_NAMES, "AlarmNames")?;
-    for name in names {
+    within(request.alarm_names.len(), MAX_NAMES, "AlarmNames")?;
+    for name in &request.alarm_names {
         let switched = document::change(api, name, |state, mut known: Option<Alarm>| {
             check_owner(state, name)?;
             // AWS ignores unknown alarm names.
             if let Some(alarm) = &mut known {
-                alarm.definition.actions_enabled = Some(enabled);
+                alarm.definition.actions_enabled = Some(ENABLED);
             }
             Ok(known)
         });

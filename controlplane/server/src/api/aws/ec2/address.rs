@@ -35,13 +35,7 @@ impl Resource for ElasticIp {
     }
 }
 
-describe_handler!(
-    describe,
-    DescribeAddressesRequest,
-    ElasticIp,
-    allocation_id,
-    "addressesSet"
-);
+describe_handler!(describe, ElasticIp, allocation_id, "addressesSet");
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]

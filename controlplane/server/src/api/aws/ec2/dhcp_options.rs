@@ -41,13 +41,7 @@ impl Resource for DhcpOptions {
     }
 }
 
-describe_handler!(
-    describe,
-    DescribeDhcpOptionsRequest,
-    DhcpOptions,
-    dhcp_options_id,
-    "dhcpOptionsSet"
-);
+describe_handler!(describe, DhcpOptions, dhcp_options_id, "dhcpOptionsSet");
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]

@@ -59,13 +59,7 @@ impl Resource for VpcEndpoint {
     }
 }
 
-describe_handler!(
-    describe,
-    DescribeVpcEndpointsRequest,
-    VpcEndpoint,
-    vpc_endpoint_id,
-    "vpcEndpointSet"
-);
+describe_handler!(describe, VpcEndpoint, vpc_endpoint_id, "vpcEndpointSet");
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]

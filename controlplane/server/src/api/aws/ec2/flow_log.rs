@@ -26,13 +26,7 @@ impl Resource for FlowLog {
     }
 }
 
-describe_handler!(
-    describe,
-    DescribeFlowLogsRequest,
-    FlowLog,
-    flow_log_id,
-    "flowLogSet"
-);
+describe_handler!(describe, FlowLog, flow_log_id, "flowLogSet");
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]

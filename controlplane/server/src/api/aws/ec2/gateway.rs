@@ -34,7 +34,6 @@ impl Resource for InternetGateway {
 
 describe_handler!(
     describe_internet,
-    DescribeInternetGatewaysRequest,
     InternetGateway,
     internet_gateway_id,
     "internetGatewaySet"
@@ -115,7 +114,6 @@ impl Resource for EgressOnlyGateway {
 
 describe_handler!(
     describe_egress_only,
-    DescribeEgressOnlyGatewaysRequest,
     EgressOnlyGateway,
     egress_only_internet_gateway_id,
     "egressOnlyInternetGatewaySet"

@@ -59,13 +59,7 @@ impl Resource for NatGateway {
     }
 }
 
-describe_handler!(
-    describe,
-    DescribeNatGatewaysRequest,
-    NatGateway,
-    nat_gateway_id,
-    "natGatewaySet"
-);
+describe_handler!(describe, NatGateway, nat_gateway_id, "natGatewaySet");
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]

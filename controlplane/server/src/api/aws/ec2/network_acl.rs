@@ -118,13 +118,7 @@ fn check_enforceable(state: &ClusterState, vpc: &str) -> Result<(), ApiError> {
     Ok(())
 }
 
-describe_handler!(
-    describe,
-    DescribeNetworkAclsRequest,
-    NetworkAcl,
-    network_acl_id,
-    "networkAclSet"
-);
+describe_handler!(describe, NetworkAcl, network_acl_id, "networkAclSet");
 
 pub(super) async fn create(api: &Api, request: CreateInVpcRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;

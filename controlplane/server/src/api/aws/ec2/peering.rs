@@ -63,7 +63,6 @@ fn describe_side(state: &ClusterState, side: &PeeringSide) -> Value {
 
 describe_handler!(
     describe,
-    DescribeVpcPeeringConnectionsRequest,
     PeeringConnection,
     vpc_peering_connection_id,
     "vpcPeeringConnectionSet"

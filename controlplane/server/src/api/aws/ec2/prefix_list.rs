@@ -55,13 +55,7 @@ impl Resource for PrefixList {
     }
 }
 
-describe_handler!(
-    describe,
-    DescribeManagedPrefixListsRequest,
-    PrefixList,
-    prefix_list_id,
-    "prefixListSet"
-);
+describe_handler!(describe, PrefixList, prefix_list_id, "prefixListSet");
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]

@@ -180,18 +180,20 @@ pub(super) fn describe<T: Resource>(
 
 /// Declares a `Describe` handler: its name, the resource type, the request's field of IDs, and the response's list.
 macro_rules! describe_handler {
-    ($handler:ident, $request:ident, $type:ty, $ids:ident, $list:literal) => {
-        #[derive(Debug, Default, Deserialize)]
-        #[serde(rename_all = "PascalCase", default)]
-        pub(super) struct $request {
-            $ids: Vec<String>,
-            filter: Vec<super::filter::Filter>,
-            /// The response is always complete.
-            #[serde(rename = "MaxResults")]
-            _max_results: Option<i32>,
+    ($handler:ident, $type:ty, $ids:ident, $list:literal) => {
+        mod $handler {
+            #[derive(Debug, Default, serde::Deserialize)]
+            #[serde(rename_all = "PascalCase", default)]
+            pub(in crate::api) struct Request {
+                pub(super) $ids: Vec<String>,
+                pub(super) filter: Vec<$crate::api::aws::ec2::filter::Filter>,
+                /// The response is always complete.
+                #[serde(rename = "MaxResults")]
+                _max_results: Option<i32>,
+            }
         }
 
-        pub(super) async fn $handler(api: &Api, request: $request) -> Result<Value, ApiError> {
+        pub(super) async fn $handler(api: &Api, request: $handler::Request) -> Result<Value, ApiError> {
             let state = api.read().await?;
             Ok(json!({$list: resource::describe::<$type>(&state, &request.$ids, &request.filter)?}))
         }

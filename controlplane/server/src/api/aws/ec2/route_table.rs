@@ -115,13 +115,7 @@ fn describe_route(range: &str, target: &str, origin: &str) -> Value {
     response_form("", &route)
 }
 
-describe_handler!(
-    describe,
-    DescribeRouteTablesRequest,
-    RouteTable,
-    route_table_id,
-    "routeTableSet"
-);
+describe_handler!(describe, RouteTable, route_table_id, "routeTableSet");
 
 pub(super) async fn create(api: &Api, request: CreateInVpcRequest) -> Result<Value, ApiError> {
     let table = RouteTable {

@@ -55,14 +55,13 @@ async fn change(
     api: &Api,
     id: &str,
     change: impl Fn(&mut SecurityGroup) -> Result<(), ApiError> + Sync,
-) -> Result<SecurityGroup, ApiError> {
-    let state = document::change(api, id, |state, _| {
+) -> Result<Value, ApiError> {
+    let changed = document::change(api, id, |state, _| {
         let mut group = find(state, id)?.ok_or_else(|| unknown(id))?;
         change(&mut group)?;
         Ok(Some(group))
     });
-    let group = document::find(&*state.await?, id)?;
-    group.ok_or_else(|| unknown(id))
+    changed.await.map(|_| resource::done())
 }
 
 pub(super) async fn tag(api: &Api, id: &str, edit: Edit<'_>) -> Result<(), ApiError> {

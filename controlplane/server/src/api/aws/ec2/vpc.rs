@@ -114,7 +114,7 @@ pub(super) fn overlap(first: Ipv4Net, second: Ipv4Net) -> bool {
     first.contains(&second) || second.contains(&first)
 }
 
-describe_handler!(describe, DescribeVpcsRequest, Vpc, vpc_id, "vpcSet");
+describe_handler!(describe, Vpc, vpc_id, "vpcSet");
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]

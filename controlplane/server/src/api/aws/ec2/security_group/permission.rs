@@ -91,104 +91,69 @@ pub(super) struct Permission {
 }
 
 impl Permission {
-    /// Builds a permission for a single CIDR range.
-    pub(super) fn plain(
-        ip_protocol: Option<String>,
-        from_port: Option<i32>,
-        to_port: Option<i32>,
-        range: Option<String>,
-    ) -> Self {
-        let range = range.map(|cidr_ip| IpRange {
-            cidr_ip,
-            description: None,
-        });
-        Self {
-            ip_protocol,
-            from_port,
-            to_port,
-            ip_ranges: range.into_iter().collect(),
-            ..Self::default()
-        }
-    }
-
-    /// Builds a permission from optional peers: an IPv4 range, an IPv6 range, a group and a prefix list.
-    pub(super) fn of_one(
-        (ip_protocol, from_port, to_port): (Option<String>, Option<i32>, Option<i32>),
-        [ipv4, ipv6, group, list]: [Option<String>; 4],
-        description: &Option<String>,
-    ) -> Self {
-        let ipv4 = ipv4.map(|cidr_ip| IpRange {
-            cidr_ip,
-            description: description.clone(),
-        });
-        let ipv6 = ipv6.map(|cidr_ipv6| Ipv6Range {
-            cidr_ipv6,
-            description: description.clone(),
-        });
-        let group = group.map(|group_id| UserIdGroupPair {
-            group_id,
-            description: description.clone(),
-            ..UserIdGroupPair::default()
-        });
-        let list = list.map(|prefix_list_id| PrefixList {
-            prefix_list_id,
-            description: description.clone(),
-        });
-        Self {
-            ip_protocol,
-            from_port,
-            to_port,
-            ip_ranges: ipv4.into_iter().collect(),
-            ipv6_ranges: ipv6.into_iter().collect(),
-            groups: group.into_iter().collect(),
-            prefix_list_ids: list.into_iter().collect(),
-        }
-    }
-
     /// Returns a rule for each peer.
     pub(super) fn rules(self, egress: bool) -> Result<Vec<Rule>, Fault> {
-        let protocol = match self.ip_protocol.as_deref().unwrap_or_default() {
-            "" | ALL_PROTOCOLS | "all" => ALL_PROTOCOLS.to_owned(),
-            "6" => "tcp".to_owned(),
-            "17" => "udp".to_owned(),
-            "1" => "icmp".to_owned(),
-            "58" => "icmpv6".to_owned(),
-            other => other.to_ascii_lowercase(),
-        };
-        let ports = match protocol.as_str() {
-            ALL_PROTOCOLS => (None, None),
-            "tcp" | "udp" => {
-                let ports = (self.from_port.unwrap_or(0), self.to_port.unwrap_or(0));
-                if !(0..=65535).contains(&ports.0) || !(ports.0..=65535).contains(&ports.1) {
-                    let text = format!("Invalid port range: {} to {}", ports.0, ports.1);
-                    return Err(Fault::new("InvalidParameterValue", text));
-                }
-                (Some(ports.0), Some(ports.1))
-            }
-            _ => (self.from_port, self.to_port),
-        };
         let mut peers = Vec::new();
         for range in self.ip_ranges {
-            check_range(&range.cidr_ip, 32)?;
             peers.push((Peer::Ipv4(range.cidr_ip), range.description));
         }
         for range in self.ipv6_ranges {
-            check_range(&range.cidr_ipv6, 128)?;
             peers.push((Peer::Ipv6(range.cidr_ipv6), range.description));
         }
         let groups = self.groups.into_iter();
         peers.extend(groups.map(|group| (Peer::Group(group.group_id), group.description)));
         let lists = self.prefix_list_ids.into_iter();
         peers.extend(lists.map(|list| (Peer::PrefixList(list.prefix_list_id), list.description)));
-        let rule = |(peer, description)| Rule {
-            protocol: protocol.clone(),
-            from: ports.0,
-            to: ports.1,
-            description,
-            ..Rule::of_all_protocols(id::security_group_rule(), egress, peer)
-        };
-        Ok(peers.into_iter().map(rule).collect())
+
+        let ports = (self.from_port, self.to_port);
+        to_rules(self.ip_protocol.as_deref(), ports, peers, egress)
     }
+}
+
+/// Returns one rule for each peer, which comes with its description.
+pub(super) fn to_rules(
+    protocol: Option<&str>,
+    (from, to): (Option<i32>, Option<i32>),
+    peers: Vec<(Peer, Option<String>)>,
+    egress: bool,
+) -> Result<Vec<Rule>, Fault> {
+    let protocol = match protocol.unwrap_or_default() {
+        "" | ALL_PROTOCOLS | "all" => ALL_PROTOCOLS.to_owned(),
+        "6" => "tcp".to_owned(),
+        "17" => "udp".to_owned(),
+        "1" => "icmp".to_owned(),
+        "58" => "icmpv6".to_owned(),
+        other => other.to_ascii_lowercase(),
+    };
+    let ports = match protocol.as_str() {
+        ALL_PROTOCOLS => (None, None),
+        "tcp" | "udp" => {
+            let ports = (from.unwrap_or(0), to.unwrap_or(0));
+            if !(0..=65535).contains(&ports.0) || !(ports.0..=65535).contains(&ports.1) {
+                let text = format!("Invalid port range: {} to {}", ports.0, ports.1);
+                return Err(Fault::new("InvalidParameterValue", text));
+            }
+            (Some(ports.0), Some(ports.1))
+        }
+        _ => (from, to),
+    };
+
+    for (peer, _) in &peers {
+        match peer {
+            Peer::Ipv4(range) => check_range(range, 32)?,
+            Peer::Ipv6(range) => check_range(range, 128)?,
+            Peer::Group(_) | Peer::PrefixList(_) => {}
+        }
+    }
+
+    let rule = |(peer, description)| Rule {
+        protocol: protocol.clone(),
+        from: ports.0,
+        to: ports.1,
+        description,
+        ..Rule::of_all_protocols(id::security_group_rule(), egress, peer)
+    };
+    Ok(peers.into_iter().map(rule).collect())
 }
 
 fn check_range(text: &str, longest: u8) -> Result<(), Fault> {
@@ -316,8 +281,16 @@ mod tests {
     use super::*;
 
     fn tcp(port: i32, range: &str) -> Permission {
-        let protocol = Some("6".to_owned());
-        Permission::plain(protocol, Some(port), Some(port), Some(range.to_owned()))
+        Permission {
+            ip_protocol: Some("6".to_owned()),
+            from_port: Some(port),
+            to_port: Some(port),
+            ip_ranges: vec![IpRange {
+                cidr_ip: range.to_owned(),
+                description: None,
+            }],
+            ..Permission::default()
+        }
     }
 
     #[test]

@@ -2,16 +2,16 @@
 //! use.
 
 use roadstead_core::ClusterState;
-use roadstead_core::state::document::security_group::Rule;
+use roadstead_core::state::document::security_group::{Peer, Rule};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::permission::{Permission, describe_rule};
+use super::permission::{Permission, describe_rule, to_rules};
 use super::{TagSpecification, change, groups, named};
 use crate::api::Api;
 use crate::api::aws::ec2::filter::{Filter, fits, of_tags};
+use crate::api::aws::ec2::not_found;
 use crate::api::aws::ec2::tag::Edit;
-use crate::api::aws::ec2::{not_found, resource};
 use crate::error::{ApiError, already_exists, fault, limit_exceeded};
 
 const MAX_RULES: usize = 200;
@@ -75,46 +75,31 @@ pub(in crate::api::aws::ec2) struct PermissionsRequest {
 
 impl PermissionsRequest {
     /// Returns the group ID and the rules in the request.
-    fn read(mut self, state: &ClusterState, egress: bool) -> Result<(String, Vec<Rule>), ApiError> {
-        if self.ip_protocol.is_some() || self.cidr_ip.is_some() {
-            let (from, to) = (self.from_port, self.to_port);
-            let own = Permission::plain(self.ip_protocol.take(), from, to, self.cidr_ip.take());
-            self.ip_permissions.push(own);
-        }
+    fn read(self, state: &ClusterState, egress: bool) -> Result<(String, Vec<Rule>), ApiError> {
         let mut rules = Vec::new();
         for permission in self.ip_permissions {
             rules.extend(permission.rules(egress)?);
+        }
+        if self.ip_protocol.is_some() || self.cidr_ip.is_some() {
+            let peers = Vec::from_iter(self.cidr_ip.map(|range| (Peer::Ipv4(range), None)));
+            let ports = (self.from_port, self.to_port);
+            rules.extend(to_rules(self.ip_protocol.as_deref(), ports, peers, egress)?);
         }
         Ok((named(state, self.group_id, self.group_name)?, rules))
     }
 }
 
-pub(in crate::api::aws::ec2) async fn authorize_ingress(
-    api: &Api,
-    request: PermissionsRequest,
-) -> Result<Value, ApiError> {
-    authorize(api, request, false).await
-}
-
-pub(in crate::api::aws::ec2) async fn authorize_egress(
-    api: &Api,
-    request: PermissionsRequest,
-) -> Result<Value, ApiError> {
-    authorize(api, request, true).await
-}
-
-async fn authorize(
+pub(in crate::api::aws::ec2) async fn authorize<const IS_EGRESS: bool>(
     api: &Api,
     mut request: PermissionsRequest,
-    egress: bool,
 ) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let tags = crate::api::aws::ec2::tag::initial(std::mem::take(&mut request.tag_specification))?;
-    let (id, mut rules) = request.read(&state, egress)?;
+    let (id, mut rules) = request.read(&state, IS_EGRESS)?;
     for rule in &mut rules {
         rule.tags.clone_from(&tags);
     }
-    let group = change(api, &id, |group| {
+    let added = change(api, &id, |group| {
         for rule in &rules {
             if group.rules.iter().any(|known| known.allows_the_same(rule)) {
                 let text = format!("the specified rule \"{rule}\" already exists");
@@ -128,34 +113,17 @@ async fn authorize(
         }
         Ok(())
     });
-    let group = group.await?;
-    let descriptions = rules
-        .iter()
-        .map(|rule| describe_rule(rule, &group.id, &state));
+    added.await?;
+    let descriptions = rules.iter().map(|rule| describe_rule(rule, &id, &state));
     Ok(json!({"return": true, "securityGroupRuleSet": descriptions.collect::<Vec<_>>()}))
 }
 
-pub(in crate::api::aws::ec2) async fn revoke_ingress(
-    api: &Api,
-    request: PermissionsRequest,
-) -> Result<Value, ApiError> {
-    revoke(api, request, false).await
-}
-
-pub(in crate::api::aws::ec2) async fn revoke_egress(
-    api: &Api,
-    request: PermissionsRequest,
-) -> Result<Value, ApiError> {
-    revoke(api, request, true).await
-}
-
-async fn revoke(
+pub(in crate::api::aws::ec2) async fn revoke<const IS_EGRESS: bool>(
     api: &Api,
     mut request: PermissionsRequest,
-    egress: bool,
 ) -> Result<Value, ApiError> {
     let ids = std::mem::take(&mut request.security_group_rule_id);
-    let (id, rules) = request.read(&*api.read().await?, egress)?;
+    let (id, rules) = request.read(&*api.read().await?, IS_EGRESS)?;
     let revoked = change(api, &id, |group| {
         for rule in &rules {
             let known = |existing: &Rule| existing.allows_the_same(rule);
@@ -169,8 +137,7 @@ async fn revoke(
         }
         Ok(())
     });
-    revoked.await?;
-    Ok(resource::done())
+    revoked.await
 }
 
 /// A rule with a single peer, as sent to the per-rule operations.
@@ -209,17 +176,17 @@ pub(in crate::api::aws::ec2) async fn modify(
     let mut wanted = Vec::new();
     for update in request.security_group_rule {
         let rule = update.security_group_rule;
-        let permission = Permission::of_one(
-            (rule.ip_protocol, rule.from_port, rule.to_port),
-            [
-                rule.cidr_ipv4,
-                rule.cidr_ipv6,
-                rule.referenced_group_id,
-                rule.prefix_list_id,
-            ],
-            &rule.description,
-        );
-        wanted.push((update.security_group_rule_id, permission.rules(false)?));
+        let peers = [
+            rule.cidr_ipv4.map(Peer::Ipv4),
+            rule.cidr_ipv6.map(Peer::Ipv6),
+            rule.referenced_group_id.map(Peer::Group),
+            rule.prefix_list_id.map(Peer::PrefixList),
+        ];
+        let peers = peers.into_iter().flatten();
+        let peers = Vec::from_iter(peers.map(|peer| (peer, rule.description.clone())));
+        let ports = (rule.from_port, rule.to_port);
+        let rules = to_rules(rule.ip_protocol.as_deref(), ports, peers, false)?;
+        wanted.push((update.security_group_rule_id, rules));
     }
     let modified = change(api, &request.group_id, |group| {
         for (id, rules) in &wanted {
@@ -235,8 +202,7 @@ pub(in crate::api::aws::ec2) async fn modify(
         }
         Ok(())
     });
-    modified.await?;
-    Ok(resource::done())
+    modified.await
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -255,28 +221,13 @@ pub(in crate::api::aws::ec2) struct RuleDescriptionsRequest {
     security_group_rule_description: Vec<SecurityGroupRuleDescription>,
 }
 
-pub(in crate::api::aws::ec2) async fn describe_ingress(
+pub(in crate::api::aws::ec2) async fn update_descriptions<const IS_EGRESS: bool>(
     api: &Api,
     request: RuleDescriptionsRequest,
-) -> Result<Value, ApiError> {
-    update_descriptions(api, request, false).await
-}
-
-pub(in crate::api::aws::ec2) async fn describe_egress(
-    api: &Api,
-    request: RuleDescriptionsRequest,
-) -> Result<Value, ApiError> {
-    update_descriptions(api, request, true).await
-}
-
-async fn update_descriptions(
-    api: &Api,
-    request: RuleDescriptionsRequest,
-    egress: bool,
 ) -> Result<Value, ApiError> {
     let mut rules = Vec::new();
     for permission in request.ip_permissions {
-        rules.extend(permission.rules(egress)?);
+        rules.extend(permission.rules(IS_EGRESS)?);
     }
     let by_id = request.security_group_rule_description;
     let id = named(&*api.read().await?, request.group_id, request.group_name)?;
@@ -294,8 +245,7 @@ async fn update_descriptions(
         }
         Ok(())
     });
-    described.await?;
-    Ok(resource::done())
+    described.await
 }
 
 /// Finds the group that owns a rule and updates the rule's tags.
