@@ -30,6 +30,11 @@ pub(crate) mod sts;
 pub(super) mod tags;
 pub(super) mod waf;
 
+use std::collections::BTreeMap;
+
+use roadstead_core::Rejection;
+
+use crate::api::page::{PaginationParams, page};
 use crate::api::table::Sections;
 
 /// The response of an operation that returns no fields.
@@ -97,4 +102,15 @@ fn without_nulls(mut object: serde_json::Value) -> serde_json::Value {
         fields.retain(|_, value| !value.is_null());
     }
     object
+}
+
+/// Returns the requested page of items that have unique sort keys, and the token of the next page.
+fn keyed_page<T>(
+    items: impl IntoIterator<Item = (String, T)>,
+    wanted: &PaginationParams<'_>,
+) -> Result<(Vec<T>, Option<String>), Rejection> {
+    let mut items = BTreeMap::from_iter(items);
+    let (keys, token) = page(items.keys().cloned(), wanted)?;
+    let page = keys.iter().filter_map(|key| items.remove(key));
+    Ok((page.collect(), token))
 }

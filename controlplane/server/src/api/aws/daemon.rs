@@ -83,3 +83,7 @@ fn arn_within(
         .arns()
         .of("ecs", &format!("{kind}/{}/{}", service.id, deployment.0))
 }
+
+fn newest_deployment_arn(state: &ClusterState, service: &Service) -> String {
+    arn_within(state, DEPLOYMENT, service, service.primary().id)
+}

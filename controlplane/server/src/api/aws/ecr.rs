@@ -9,18 +9,17 @@ mod policy;
 mod scan;
 pub(crate) mod token;
 
-use std::collections::BTreeMap;
-
-use roadstead_core::ClusterState;
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::document::repository::{Encryption, Exclusion, Repository, Scanning};
 use roadstead_core::state::registry::{RepositoryChange, unknown_repository};
+use roadstead_core::{ClusterState, Command};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::without_nulls;
+use crate::api::aws::keyed_page;
 use crate::api::aws::tags::{Tagged, tag_handlers};
-use crate::api::page::{PaginationParams, page};
+use crate::api::page::PaginationParams;
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::tag::{Tag, Tags};
@@ -124,15 +123,8 @@ fn page_of<T>(
     token: Option<&str>,
     most: Option<i32>,
 ) -> Result<(Vec<T>, Option<String>), ApiError> {
-    let mut items: BTreeMap<_, _> = items.collect();
-    let (keys, next) = page(
-        items.keys().cloned(),
-        &PaginationParams::hundred(token, most.map(|most| most.min(100))),
-    )?;
-    Ok((
-        keys.iter().filter_map(|key| items.remove(key)).collect(),
-        next,
-    ))
+    let wanted = PaginationParams::hundred(token, most.map(|most| most.min(100)));
+    Ok(keyed_page(items, &wanted)?)
 }
 
 pub(in crate::api) async fn change(
@@ -213,17 +205,15 @@ async fn describe(api: &Api, request: DescribeRepositoriesRequest) -> Result<Val
     let host = login::host(api, &state).await?;
     let (names, next_token) = if request.repository_names.is_empty() {
         let names = state.documents_of(DocumentKind::Repository);
-        let most = request.max_results.map(|most| most.min(100));
-        let wanted = PaginationParams::hundred(request.next_token.as_deref(), most);
-        page(names.map(|(name, _)| name.to_owned()), &wanted)?
+        let names = names.map(|(name, _)| (name.to_owned(), name.to_owned()));
+        page_of(names, request.next_token.as_deref(), request.max_results)?
     } else {
         (request.repository_names, None)
     };
-    let one = |name: &String| Ok(to_description(&state, &host, &found(&state, name)?));
-    let repositories = names
-        .iter()
-        .map(one)
-        .collect::<Result<Vec<_>, ApiError>>()?;
+    let mut repositories = Vec::new();
+    for name in &names {
+        repositories.push(to_description(&state, &host, &found(&state, name)?));
+    }
     Ok(without_nulls(
         json!({"repositories": repositories, "nextToken": next_token}),
     ))
@@ -242,18 +232,13 @@ async fn delete(api: &Api, request: DeleteRepositoryRequest) -> Result<Value, Ap
     let before = found(&*api.read().await?, name)?;
 
     // Terraform deletes a repository while it still deletes the services that use it.
-    let change = if request.force {
+    let deletion = if request.force {
         RepositoryChange::ForceDelete
     } else {
         RepositoryChange::Delete { force: false }
-    }
-    .of(name);
-    let state = api
-        .write(roadstead_core::Command::ChangeRegistry {
-            change,
-            at: crate::clock::now(),
-        })
-        .await?;
+    };
+    let (change, at) = (deletion.of(name), clock::now());
+    let state = api.write(Command::ChangeRegistry { change, at }).await?;
     let host = login::host(api, &state).await?;
     Ok(json!({"repository": to_description(&state, &host, &before)}))
 }

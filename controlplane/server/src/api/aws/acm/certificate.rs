@@ -2,8 +2,6 @@
 
 pub(in crate::api) mod tag;
 
-use std::collections::BTreeMap;
-
 use roadstead_client::crypto;
 use roadstead_core::id::CertificateId;
 use roadstead_core::state::certificate::{MAX_CHAIN_BYTES, MAX_KEY_BYTES};
@@ -17,7 +15,8 @@ use roadstead_proto::acm::{
 };
 
 use crate::api::Api;
-use crate::api::page::{PaginationParams, page};
+use crate::api::aws::keyed_page;
+use crate::api::page::PaginationParams;
 use crate::convert::tag::Tags;
 use crate::convert::{certificate as convert, name};
 use crate::error::ApiError;
@@ -106,7 +105,7 @@ pub(super) async fn list(
     let max = request.max_items.map(|max| max.min(100));
     let wanted = PaginationParams::hundred(request.next_token.as_deref(), max);
     let (now, statuses) = (clock::now(), &request.certificate_statuses);
-    let mut fitting = BTreeMap::new();
+    let mut fitting = Vec::new();
     let first = CertificateId::new(wanted.after()?.unwrap_or_default());
     let candidates: Box<dyn Iterator<Item = _>> = match request.covers.as_deref() {
         Some(host) => Box::new(
@@ -128,12 +127,12 @@ pub(super) async fn list(
         }
         let summary = convert::summary(&state, certificate, now)?;
         if statuses.is_empty() || statuses.iter().any(|wanted| wanted == summary.status()) {
-            fitting.insert(certificate.id.to_string(), summary);
+            fitting.push((certificate.id.to_string(), summary));
         }
     }
-    let (ids, next_token) = page(fitting.keys().cloned(), &wanted)?;
+    let (certificate_summary_list, next_token) = keyed_page(fitting, &wanted)?;
     Ok(ListCertificatesResponse {
-        certificate_summary_list: ids.iter().filter_map(|id| fitting.remove(id)).collect(),
+        certificate_summary_list,
         next_token,
     })
 }

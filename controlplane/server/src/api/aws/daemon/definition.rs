@@ -9,9 +9,9 @@ use roadstead_proto::ecs::{ContainerDefinition, RegisterTaskDefinitionRequest, T
 use serde::{Deserialize, Serialize, Serializer, ser};
 use serde_json::{Value, json};
 
-use crate::api::aws::ecs::task_definition::{checked, is_descending};
-use crate::api::aws::without_nulls;
-use crate::api::page::{Item, PaginationParams, page};
+use crate::api::aws::ecs::task_definition::{checked, is_descending, sort_key, store};
+use crate::api::aws::{keyed_page, without_nulls};
+use crate::api::page::PaginationParams;
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::{enum_value, given, name, passes, seconds, task_definition as convert};
@@ -128,15 +128,7 @@ async fn register(
 ) -> Result<Value, ApiError> {
     let mut content = content(request)?;
     content.resolve_file_systems(&*api.read().await?)?;
-    let state = api
-        .write(Command::RegisterTaskDefinition {
-            definition: content.clone(),
-            at: clock::now(),
-        })
-        .await?;
-    if !api.is_dry_run() {
-        api.services.registry.learn_from(&content).await?;
-    }
+    let state = store(api, &content).await?;
 
     // Another client may have registered since.
     let found = state
@@ -266,25 +258,18 @@ async fn list(api: &Api, request: ListDaemonTaskDefinitionsRequest) -> Result<Va
                         .next_back()
                         .is_some_and(|last| last.id == definition.id))
         });
-    let items = wanted.map(|definition| Item {
-        key: format!("{} {:010}", definition.id.family, definition.id.revision),
-        text: arn(&state, &definition.id),
-    });
-    let (arns, next_token) = page(
-        items,
-        &PaginationParams {
-            descending,
-            ..PaginationParams::hundred(request.next_token.as_deref(), request.max_results)
-        },
-    )?;
-    let summaries = arns.into_iter().map(|arn| {
-        Ok(Summary {
-            life: life(find(&state, Some(&arn))?),
-            arn,
-        })
+    let items = wanted.map(|definition| (sort_key(&definition.id), definition));
+    let pages = PaginationParams {
+        descending,
+        ..PaginationParams::hundred(request.next_token.as_deref(), request.max_results)
+    };
+    let (definitions, next_token) = keyed_page(items, &pages)?;
+    let summaries = definitions.into_iter().map(|definition| Summary {
+        arn: arn(&state, &definition.id),
+        life: life(definition),
     });
     Ok(without_nulls(json!({
-        "daemonTaskDefinitions": summaries.collect::<Result<Vec<_>, Rejection>>()?,
+        "daemonTaskDefinitions": Vec::from_iter(summaries),
         "nextToken": next_token,
     })))
 }

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{DEPLOYMENT, REVISION, arn_within, daemon_arn, named, read};
-use crate::api::aws::without_nulls;
-use crate::api::page::{Item, PaginationParams, page};
+use crate::api::aws::{keyed_page, without_nulls};
+use crate::api::page::{Item, PaginationParams};
 use crate::api::{Api, missing, operations};
 use crate::clock;
 use crate::convert::service::rollout_state_reason;
@@ -84,15 +84,10 @@ impl DaemonDeploymentRef<'_> {
     }
 
     fn head(self, state: &ClusterState) -> Head {
-        let Self {
-            service,
-            deployment,
-            ..
-        } = self;
-        let status = self.status();
+        let (deployment, status) = (self.deployment, self.status());
         Head {
-            daemon_deployment_arn: arn_within(state, DEPLOYMENT, service, deployment.id),
-            cluster_arn: state.arns().cluster(&service.id.cluster),
+            daemon_deployment_arn: arn_within(state, DEPLOYMENT, self.service, deployment.id),
+            cluster_arn: state.arns().cluster(&self.service.id.cluster),
             status,
             status_reason: rollout_state_reason(deployment),
             created_at: seconds(deployment.created_at),
@@ -151,21 +146,19 @@ async fn list(api: &Api, request: ListDaemonDeploymentsRequest) -> Result<Value,
             && request.created_at.before.is_none_or(|before| at < before)
             && request.created_at.after.is_none_or(|after| at > after)
     });
-    let items = wanted.map(|DaemonDeploymentRef { deployment, .. }| Item {
-        key: format!("{:020} {}", deployment.created_at.0, deployment.id.0),
-        text: arn_within(&state, REVISION, service, deployment.id),
+    let items = wanted.map(|entry| {
+        let Deployment { created_at, id, .. } = entry.deployment;
+        (format!("{:020} {}", created_at.0, id.0), entry)
     });
     let newest_first = PaginationParams {
         descending: true,
         ..PaginationParams::hundred(request.next_token.as_deref(), request.max_results)
     };
-    let (revisions, next_token) = page(items, &newest_first)?;
-    let summaries = revisions.into_iter().filter_map(|revision| {
-        Some(Summary {
-            head: find(&state, REVISION, &revision)?.head(&state),
-            daemon_arn: daemon_arn(&state, service),
-            target_daemon_revision_arn: revision,
-        })
+    let (entries, next_token) = keyed_page(items, &newest_first)?;
+    let summaries = entries.into_iter().map(|entry| Summary {
+        head: entry.head(&state),
+        daemon_arn: daemon_arn(&state, service),
+        target_daemon_revision_arn: arn_within(&state, REVISION, service, entry.deployment.id),
     });
     Ok(without_nulls(json!({
         "daemonDeployments": summaries.collect::<Vec<_>>(),
@@ -222,14 +215,9 @@ async fn describe(api: &Api, request: DescribeDaemonDeploymentsRequest) -> Resul
 }
 
 fn described(state: &ClusterState, found: DaemonDeploymentRef<'_>) -> DaemonDeploymentDescription {
-    let DaemonDeploymentRef {
-        service,
-        deployment,
-        spec,
-        daemon,
-    } = found;
+    let (deployment, spec) = (found.deployment, found.spec);
     let revision = |id| {
-        let counted = read::counted(state, service, daemon, id);
+        let counted = read::counted(state, found.service, found.daemon, id);
         Revision {
             arn: counted.arn().to_owned(),
             total_running_instance_count: counted.total_running_count(),
@@ -255,7 +243,7 @@ fn described(state: &ClusterState, found: DaemonDeploymentRef<'_>) -> DaemonDepl
                     alarm_names: alarms.names.clone(),
                     enable: Some(alarms.enable),
                 }),
-            bake_time_in_minutes: Some(count(daemon.bake_minutes)),
+            bake_time_in_minutes: Some(count(found.daemon.bake_minutes)),
         },
     }
 }

@@ -13,8 +13,9 @@ use roadstead_proto::ecs::{
 };
 
 use super::deployment::{self, MAX_DESCRIBED};
-use super::{DEPLOYMENT, REVISION, arn_within, as_daemon, daemon_arn, definition, find, named};
-use crate::api::page::{PaginationParams, page};
+use super::{REVISION, arn_within, as_daemon, daemon_arn, definition, find, newest_deployment_arn};
+use crate::api::aws::keyed_page;
+use crate::api::page::PaginationParams;
 use crate::api::{Api, missing};
 use crate::convert::{count, name, seconds, within};
 use crate::error::ApiError;
@@ -54,18 +55,12 @@ pub(super) async fn list(
         service.id.cluster == cluster
             && (providers.is_empty() || daemon.capacity_providers.iter().any(is_wanted))
     });
-    let names = wanted.map(|(service, _)| service.id.service.to_string());
-    let (names, next_token) = page(
-        names,
-        &PaginationParams::hundred(request.next_token.as_deref(), request.max_results),
-    )?;
-    let listed = names
-        .iter()
-        .filter_map(|name| named(&state, cluster.as_str(), name));
+    let items = wanted.map(|(service, _)| (service.id.service.to_string(), service));
+    let pages = PaginationParams::hundred(request.next_token.as_deref(), request.max_results);
+    let (services, next_token) = keyed_page(items, &pages)?;
+    let summaries = services.into_iter().map(|service| summary(&state, service));
     Ok(ListDaemonsResponse {
-        daemon_summaries_list: listed
-            .map(|(service, _)| summary(&state, service))
-            .collect(),
+        daemon_summaries_list: summaries.collect(),
         next_token,
     })
 }
@@ -76,30 +71,19 @@ pub(super) async fn describe(
 ) -> Result<DescribeDaemonResponse, ApiError> {
     let state = api.read().await?;
     let (service, daemon) = find(&state, request.daemon_arn.as_deref())?;
-    let DaemonSummary {
-        daemon_arn,
-        status,
-        created_at,
-        updated_at,
-        ..
-    } = summary(&state, service);
+    let summary = summary(&state, service);
     let revisions = service
         .deployments
         .iter()
         .map(|deployment| counted(&state, service, daemon, deployment.id));
     let detail = DaemonDetail {
-        daemon_arn,
+        daemon_arn: summary.daemon_arn,
         cluster_arn: Some(state.arns().cluster(&service.id.cluster)),
-        status,
+        status: summary.status,
         current_revisions: revisions.collect(),
-        deployment_arn: Some(arn_within(
-            &state,
-            DEPLOYMENT,
-            service,
-            service.primary().id,
-        )),
-        created_at,
-        updated_at,
+        deployment_arn: Some(newest_deployment_arn(&state, service)),
+        created_at: summary.created_at,
+        updated_at: summary.updated_at,
     };
     Ok(DescribeDaemonResponse {
         daemon: Some(detail),

@@ -12,7 +12,7 @@ use roadstead_proto::ecs::{
     UpdateDaemonRequest,
 };
 
-use super::{DEPLOYMENT, arn_within, find, read};
+use super::{find, newest_deployment_arn, read};
 use crate::api::Api;
 use crate::convert::{enum_value, given, name, service as convert, within};
 use crate::error::ApiError;
@@ -148,12 +148,7 @@ async fn write(api: &Api, id: &ServiceId, command: Command) -> Result<DaemonSumm
     let state = api.write(command).await?;
     let service = state.service(id)?;
     Ok(DaemonSummary {
-        deployment_arn: Some(arn_within(
-            &state,
-            DEPLOYMENT,
-            service,
-            service.primary().id,
-        )),
+        deployment_arn: Some(newest_deployment_arn(&state, service)),
         ..read::summary(&state, service)
     })
 }
@@ -238,17 +233,12 @@ fn rollout(
 }
 
 fn bake_minutes(given: &DaemonDeploymentConfiguration) -> Result<Option<u32>, Rejection> {
-    let checked = given.bake_time_in_minutes.map(|minutes| {
-        let minutes = u32::try_from(minutes)
-            .ok()
-            .filter(|minutes| *minutes <= MAX_BAKE_MINUTES);
-        minutes.ok_or_else(|| {
-            Rejection::invalid(format!(
-                "bakeTimeInMinutes must be 0 to {MAX_BAKE_MINUTES}."
-            ))
-        })
-    });
-    checked.transpose()
+    match given.bake_time_in_minutes.map(u32::try_from).transpose() {
+        Ok(minutes @ (None | Some(..=MAX_BAKE_MINUTES))) => Ok(minutes),
+        _ => Err(Rejection::invalid(format!(
+            "bakeTimeInMinutes must be 0 to {MAX_BAKE_MINUTES}."
+        ))),
+    }
 }
 
 fn propagate_tags(given: Option<&str>) -> Result<Option<String>, Rejection> {

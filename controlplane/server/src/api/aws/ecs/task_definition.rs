@@ -4,6 +4,7 @@ pub(in crate::api) mod deletion;
 mod inheritance;
 
 use std::num::NonZeroU32;
+use std::sync::Arc;
 
 use prost::Message;
 use roadstead_core::id::{Family, TaskDefinitionId};
@@ -46,22 +47,29 @@ pub(super) async fn register(
     definition
         .empty_fields
         .clone_from(&api.context.empty_fields);
-    let content = definition.clone();
-    let state = api
-        .write(Command::RegisterTaskDefinition {
-            definition,
-            at: clock::now(),
-        })
-        .await?;
-    if !api.is_dry_run() {
-        api.services.registry.learn_from(&content).await?;
-    }
+    let state = store(api, &definition).await?;
 
-    let mut response = registered(&state, &content);
+    let mut response = registered(&state, &definition);
     response.task_definition = response
         .task_definition
         .map(|definition| in_dialect(api, definition));
     Ok(response)
+}
+
+/// Registers a revision, and records the addresses under which its images name the cluster's registry.
+pub(in crate::api) async fn store(
+    api: &Api,
+    content: &NewTaskDefinition,
+) -> Result<Arc<ClusterState>, ApiError> {
+    let command = Command::RegisterTaskDefinition {
+        definition: content.clone(),
+        at: clock::now(),
+    };
+    let state = api.write(command).await?;
+    if !api.is_dry_run() {
+        api.services.registry.learn_from(content).await?;
+    }
+    Ok(state)
 }
 
 /// Removes Roadstead's extensions from a response to an AWS client.
@@ -257,7 +265,7 @@ pub(super) async fn list(
 }
 
 /// Sorts by family, then numerically: `web:10` comes after `web:9`. A space sorts before every character allowed in a name.
-fn sort_key(id: &TaskDefinitionId) -> String {
+pub(in crate::api) fn sort_key(id: &TaskDefinitionId) -> String {
     format!("{} {:010}", id.family, id.revision)
 }
 

@@ -9,8 +9,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{DEFAULT_PAGE, group, limit};
-use crate::api::aws::without_nulls;
-use crate::api::{Api, page};
+use crate::api::Api;
+use crate::api::aws::{keyed_page, without_nulls};
+use crate::api::page::PaginationParams;
 use crate::container_logs::stream::{named, visible_since};
 use crate::error::ApiError;
 
@@ -90,24 +91,17 @@ pub(super) async fn describe(
         }
     };
     let streams = all(api, &state, &group, &request.log_stream_name_prefix).await?;
-    let items = streams.iter().map(|(name, extent)| page::Item {
-        key: format!(
-            "{:020}/{name}",
-            extent
-                .filter(|_| is_by_time)
-                .map_or(0, |extent| extent.newest)
-        ),
-        text: name.clone(),
+    let items = streams.iter().map(|(name, extent)| {
+        let time = extent.filter(|_| is_by_time).map_or(0, |span| span.newest);
+        (format!("{time:020}/{name}"), name)
     });
-    let (names, next_token) = page::page(
-        items,
-        &page::PaginationParams {
-            token: request.next_token.as_deref(),
-            most: request.limit,
-            default: DEFAULT_PAGE,
-            descending: request.descending,
-        },
-    )?;
+    let wanted = PaginationParams {
+        token: request.next_token.as_deref(),
+        most: request.limit,
+        default: DEFAULT_PAGE,
+        descending: request.descending,
+    };
+    let (names, next_token) = keyed_page(items, &wanted)?;
     let describe = |name: &String| {
         without_nulls(json!({
             "logStreamName": name,
@@ -118,6 +112,6 @@ pub(super) async fn describe(
         }))
     };
     Ok(without_nulls(
-        json!({"logStreams": Vec::from_iter(names.iter().map(describe)), "nextToken": next_token}),
+        json!({"logStreams": Vec::from_iter(names.into_iter().map(describe)), "nextToken": next_token}),
     ))
 }

@@ -23,8 +23,8 @@ use roadstead_proto::secretsmanager::{
 };
 
 use crate::api::Api;
-use crate::api::aws::kms;
-use crate::api::page::{PaginationParams, page};
+use crate::api::aws::{keyed_page, kms};
+use crate::api::page::PaginationParams;
 use crate::api::roadstead::project::sealed::RESERVED_NAME;
 use crate::convert::tag::Tags;
 use crate::convert::{given, is_name, seconds, secret as convert};
@@ -198,23 +198,19 @@ pub(super) async fn list(
 ) -> Result<ListSecretsResponse, ApiError> {
     let state = api.read().await?;
     let wanted = PaginationParams::hundred(request.next_token.as_deref(), request.max_results);
-    let mut there = Vec::new();
+    let mut entries = Vec::new();
     let first = SecretName::new(wanted.after()?.unwrap_or_default());
     for (_, secret) in state.secrets.range(first..) {
-        if there.len() == wanted.max_items_read() {
+        if entries.len() == wanted.max_items_read() {
             break;
         }
         if secret.delete_at.is_none() && filter::fits(&request.filters, secret)? {
-            there.push(secret);
+            entries.push((secret.name.to_string(), convert::entry(&state, secret)));
         }
     }
-    let (names, next_token) = page(there.iter().map(|secret| secret.name.to_string()), &wanted)?;
-    let secrets = names.into_iter().map(SecretName::new);
-    let secrets = secrets.filter_map(|name| state.secrets.get(&name));
+    let (secret_list, next_token) = keyed_page(entries, &wanted)?;
     Ok(ListSecretsResponse {
-        secret_list: secrets
-            .map(|secret| convert::entry(&state, secret))
-            .collect(),
+        secret_list,
         next_token,
     })
 }

@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 
 use crate::api::Api;
 use crate::api::aws::secretsmanager::secret::check_value;
-use crate::api::aws::{kms, without_nulls};
+use crate::api::aws::{keyed_page, kms, without_nulls};
 use crate::api::page::{PaginationParams, page};
 use crate::convert::tag::Tags;
 use crate::convert::{parameter as convert, within};
@@ -178,17 +178,12 @@ pub(super) async fn describe(
         }
         let tags = state.tags(&TaggedResource::Parameter(name.clone()))?;
         if filter::fits(&request.parameter_filters, parameter, tags)? {
-            fitting.push(name.to_string());
+            fitting.push((name.to_string(), convert::metadata(&state, name, parameter)));
         }
     }
-    let (names, next_token) = page(fitting, &wanted)?;
-    let names = names.into_iter().map(ParameterName::new);
-    let parameters = names.filter_map(|name| {
-        let parameter = state.parameters.get(&name)?;
-        Some(convert::metadata(&state, &name, parameter))
-    });
+    let (parameters, next_token) = keyed_page(fitting, &wanted)?;
     Ok(DescribeParametersResponse {
-        parameters: parameters.collect(),
+        parameters,
         next_token,
     })
 }
@@ -285,17 +280,16 @@ async fn open_version(
 ) -> Result<ssm::Parameter, ApiError> {
     let newest = state.parameter(name)?;
     let earlier = selector.and_then(|selector| newest.as_of(selector));
-    Ok(ssm::Parameter {
-        selector: selector.map(|version| format!(":{version}")),
-        ..open(
-            api,
-            state,
-            name,
-            earlier.as_ref().unwrap_or(newest),
-            decrypt,
-        )
-        .await?
-    })
+    let mut parameter = open(
+        api,
+        state,
+        name,
+        earlier.as_ref().unwrap_or(newest),
+        decrypt,
+    )
+    .await?;
+    parameter.selector = selector.map(|version| format!(":{version}"));
+    Ok(parameter)
 }
 
 async fn open(
