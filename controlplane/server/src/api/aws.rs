@@ -22,6 +22,7 @@ pub(super) mod logs;
 pub(super) mod metric_data;
 pub(super) mod route53;
 mod scheduler;
+mod sealed_token;
 pub(super) mod secretsmanager;
 mod sns;
 pub(super) mod ssm;

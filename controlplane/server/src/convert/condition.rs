@@ -14,27 +14,14 @@ pub(super) fn to_proto(condition: &Condition) -> elb::RuleCondition {
     };
     match condition {
         Condition::HostHeader(values) => {
-            let values = values.clone();
-            described.values.clone_from(&values);
-            described.host_header_config = Some(elb::HostHeaderConditionConfig {
-                values,
-                regex_values: Vec::new(),
-            });
+            set_patterns(&mut described, &RegexSubject::Host, values, &[]);
         }
         Condition::PathPattern(values) => {
-            let values = values.clone();
-            described.values.clone_from(&values);
-            described.path_pattern_config = Some(elb::PathPatternConditionConfig {
-                values,
-                regex_values: Vec::new(),
-            });
+            set_patterns(&mut described, &RegexSubject::Path, values, &[]);
         }
         Condition::HttpHeader { name, values } => {
-            described.http_header_config = Some(elb::HttpHeaderConditionConfig {
-                http_header_name: Some(name.clone()),
-                regex_values: Vec::new(),
-                values: values.clone(),
-            });
+            let subject = RegexSubject::Header(name.clone());
+            set_patterns(&mut described, &subject, values, &[]);
         }
         Condition::HttpRequestMethod(values) => {
             let values = values.clone();
@@ -52,38 +39,49 @@ pub(super) fn to_proto(condition: &Condition) -> elb::RuleCondition {
                 values: values.collect(),
             });
         }
-        Condition::Regex { subject, values } => {
-            let (regex_values, values) = (values.clone(), Vec::new());
-            match subject {
-                RegexSubject::Host => {
-                    described.regex_values.clone_from(&regex_values);
-                    described.host_header_config = Some(elb::HostHeaderConditionConfig {
-                        values,
-                        regex_values,
-                    });
-                }
-                RegexSubject::Path => {
-                    described.regex_values.clone_from(&regex_values);
-                    described.path_pattern_config = Some(elb::PathPatternConditionConfig {
-                        values,
-                        regex_values,
-                    });
-                }
-                RegexSubject::Header(name) => {
-                    described.http_header_config = Some(elb::HttpHeaderConditionConfig {
-                        http_header_name: Some(name.clone()),
-                        values,
-                        regex_values,
-                    });
-                }
-            }
-        }
+        Condition::Regex { subject, values } => set_patterns(&mut described, subject, &[], values),
         Condition::SourceIp(values) => {
             let values = values.clone();
             described.source_ip_config = Some(elb::SourceIpConditionConfig { values });
         }
     }
     described
+}
+
+/// Host names and paths appear both in their config and in the condition's short form.
+fn set_patterns(
+    described: &mut elb::RuleCondition,
+    subject: &RegexSubject,
+    values: &[String],
+    regex_values: &[String],
+) {
+    let (values, regex_values) = (values.to_vec(), regex_values.to_vec());
+    if !matches!(subject, RegexSubject::Header(_)) {
+        described.values.clone_from(&values);
+        described.regex_values.clone_from(&regex_values);
+    }
+
+    match subject {
+        RegexSubject::Host => {
+            described.host_header_config = Some(elb::HostHeaderConditionConfig {
+                values,
+                regex_values,
+            });
+        }
+        RegexSubject::Path => {
+            described.path_pattern_config = Some(elb::PathPatternConditionConfig {
+                values,
+                regex_values,
+            });
+        }
+        RegexSubject::Header(name) => {
+            described.http_header_config = Some(elb::HttpHeaderConditionConfig {
+                http_header_name: Some(name.clone()),
+                values,
+                regex_values,
+            });
+        }
+    }
 }
 
 pub(super) fn from_proto(condition: &elb::RuleCondition) -> Result<Condition, Rejection> {

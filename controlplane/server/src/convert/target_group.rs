@@ -115,31 +115,20 @@ pub(crate) fn changed(
     if let Some(path) = &changes.health_check_path {
         check.path.clone_from(path);
     }
-    let set = |field: &mut u32, value: Option<i32>, name: &str| {
-        if let Some(value) = value {
-            let refuse = |_| Rejection::validation(format!("{name} must not be negative"));
-            *field = u32::try_from(value).map_err(refuse)?;
-        }
-        Ok::<(), Rejection>(())
+    let number = |given: Option<i32>, current: u32, field: &str| {
+        let number = given.map_or(Ok(current), u32::try_from);
+        number.map_err(|_| Rejection::validation(format!("{field} must not be negative")))
     };
-    set(
-        &mut check.interval,
-        changes.health_check_interval_seconds,
-        "healthCheckIntervalSeconds",
-    )?;
-    set(
-        &mut check.timeout,
-        changes.health_check_timeout_seconds,
-        "healthCheckTimeoutSeconds",
-    )?;
-    set(
-        &mut check.healthy_threshold,
-        changes.healthy_threshold_count,
-        "healthyThresholdCount",
-    )?;
-    set(
-        &mut check.unhealthy_threshold,
-        changes.unhealthy_threshold_count,
+    let interval = changes.health_check_interval_seconds;
+    check.interval = number(interval, check.interval, "healthCheckIntervalSeconds")?;
+    let timeout = changes.health_check_timeout_seconds;
+    check.timeout = number(timeout, check.timeout, "healthCheckTimeoutSeconds")?;
+    let healthy = changes.healthy_threshold_count;
+    check.healthy_threshold = number(healthy, check.healthy_threshold, "healthyThresholdCount")?;
+    let unhealthy = changes.unhealthy_threshold_count;
+    check.unhealthy_threshold = number(
+        unhealthy,
+        check.unhealthy_threshold,
         "unhealthyThresholdCount",
     )?;
     let uses_grpc_health_check = spec.uses_grpc_health_check();

@@ -20,8 +20,8 @@ use crate::api::aws::Nothing;
 use crate::api::aws::tags::{Tagged, tag_handlers};
 use crate::api::{Api, operations};
 use crate::clock;
-use crate::convert::seconds;
 use crate::convert::tag::{TagMap, Tags};
+use crate::convert::{passes, seconds};
 use crate::error::{ApiError, fault, not_found};
 use crate::store::document;
 use resource_id::{ResourceId, as_written, selects};
@@ -78,12 +78,12 @@ fn missing(resource: &str) -> ApiError {
 }
 
 /// Rejects any namespace or dimension other than an ECS service's desired count.
-fn check(namespace: Option<&str>, dimension: Option<&str>) -> Result<(), ApiError> {
-    if namespace.is_some_and(|namespace| namespace != NAMESPACE) {
+fn check(namespace: &Option<String>, dimension: &Option<String>) -> Result<(), ApiError> {
+    if !passes(namespace.as_ref(), NAMESPACE) {
         let text = "ServiceNamespace must be ecs: only services of Amazon ECS scale here";
         return Err(invalid(text));
     }
-    if dimension.is_some_and(|dimension| dimension != DIMENSION) {
+    if !passes(dimension.as_ref(), DIMENSION) {
         let text = format!("ScalableDimension must be {DIMENSION}");
         return Err(invalid(text));
     }
@@ -110,10 +110,7 @@ struct RegisterScalableTargetRequest {
 }
 
 async fn register(api: &Api, request: RegisterScalableTargetRequest) -> Result<Value, ApiError> {
-    check(
-        request.service_namespace.as_deref(),
-        request.scalable_dimension.as_deref(),
-    )?;
+    check(&request.service_namespace, &request.scalable_dimension)?;
     let resource = request.resource_id.key;
     let state = document::change(api, &resource, |state, known: Option<ScalableTarget>| {
         check_service(state, &resource)?;
@@ -218,10 +215,7 @@ struct ScalableTargetDescription {
 }
 
 async fn describe(api: &Api, request: DescribeScalableTargetsRequest) -> Result<Value, ApiError> {
-    check(
-        request.service_namespace.as_deref(),
-        request.scalable_dimension.as_deref(),
-    )?;
+    check(&request.service_namespace, &request.scalable_dimension)?;
     let state = api.read().await?;
     let wanted = &request.resource_ids;
     let targets = document::readable::<ScalableTarget>(&state).into_iter();
@@ -258,10 +252,7 @@ async fn deregister(
     api: &Api,
     request: DeregisterScalableTargetRequest,
 ) -> Result<Nothing, ApiError> {
-    check(
-        request.service_namespace.as_deref(),
-        request.scalable_dimension.as_deref(),
-    )?;
+    check(&request.service_namespace, &request.scalable_dimension)?;
     let resource = request.resource_id.key;
     policy::delete_all(api, &resource).await?;
     scheduled_action::delete_all(api, &resource).await?;

@@ -67,6 +67,10 @@ struct PolicyDescriptor {
     arn: String,
 }
 
+fn arns(policies: Vec<PolicyDescriptor>) -> Vec<String> {
+    policies.into_iter().map(|policy| policy.arn).collect()
+}
+
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct AssumedRoleUser {
@@ -133,11 +137,7 @@ async fn assume_role(
     let session = Session {
         tags,
         policy: request.policy,
-        policy_arns: request
-            .policy_arns
-            .into_iter()
-            .map(|policy| policy.arn)
-            .collect(),
+        policy_arns: arns(request.policy_arns),
         ..Session::new(role, request.role_session_name.unwrap_or_default())
     };
     begin(api, &state, role, session, request.duration_seconds).await
@@ -240,11 +240,7 @@ async fn assume_role_with_web_identity(
     );
     let session = Session {
         policy: request.policy,
-        policy_arns: request
-            .policy_arns
-            .into_iter()
-            .map(|policy| policy.arn)
-            .collect(),
+        policy_arns: arns(request.policy_arns),
         ..Session::new(role, request.role_session_name.unwrap_or_default())
     };
     let response = begin(api, &state, role, session, request.duration_seconds).await?;

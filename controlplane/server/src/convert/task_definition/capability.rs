@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use roadstead_core::state::registry::is_at_ecr;
 use roadstead_core::state::task_definition::{
-    ContainerDefinition, LogConfiguration, LogDriver, NetworkMode, NewTaskDefinition,
+    LogConfiguration, LogDriver, NetworkMode, NewTaskDefinition,
 };
 
 /// Returns `requiresAttributes`.
@@ -22,7 +22,7 @@ pub(super) fn requires_attributes(content: &NewTaskDefinition) -> BTreeSet<Strin
     }
     let execution_role = content.execution_role_arn.is_some();
     for container in &content.containers {
-        if from_ecr(container) {
+        if is_at_ecr(&container.image) {
             add("com.amazonaws.ecs.capability.ecr-auth");
             if execution_role {
                 add("ecs.capability.execution-role-ecr-pull");
@@ -76,8 +76,4 @@ fn log_apis(log: &LogConfiguration) -> Vec<u8> {
             .flatten()
             .collect(),
     }
-}
-
-fn from_ecr(container: &ContainerDefinition) -> bool {
-    is_at_ecr(&container.image)
 }

@@ -8,7 +8,7 @@ use roadstead_core::state::service::scaling::{ActivityEnd, ScalingActivity};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::resource_id::ResourceId;
+use super::resource_id::{ResourceId, selects};
 use super::{DIMENSION, NAMESPACE, check, invalid};
 use crate::api::Api;
 use crate::api::aws::without_nulls;
@@ -49,10 +49,7 @@ pub(super) async fn describe(
     api: &Api,
     request: DescribeScalingActivitiesRequest,
 ) -> Result<Value, ApiError> {
-    check(
-        request.service_namespace.as_deref(),
-        request.scalable_dimension.as_deref(),
-    )?;
+    check(&request.service_namespace, &request.scalable_dimension)?;
     let size = request.max_results.unwrap_or(MAX_PAGE);
     if !(1..=MAX_PAGE).contains(&size) {
         return Err(invalid(format!("MaxResults must be 1 to {MAX_PAGE}")));
@@ -66,17 +63,9 @@ pub(super) async fn describe(
     let state = api.read().await?;
     let mut found = Vec::new();
     for (id, activities) in &state.scaling_activities {
-        if request
-            .resource_id
-            .as_ref()
-            .is_none_or(|resource| resource.key == format!("service/{id}"))
-        {
-            found.extend(
-                activities
-                    .iter()
-                    .filter(|activity| activity.id <= first)
-                    .map(|activity| (id, activity)),
-            );
+        if selects(request.resource_id.as_slice(), &format!("service/{id}")) {
+            let listed = activities.iter().filter(|activity| activity.id <= first);
+            found.extend(listed.map(|activity| (id, activity)));
         }
     }
     found.sort_by_key(|(_, activity)| Reverse(activity.id));

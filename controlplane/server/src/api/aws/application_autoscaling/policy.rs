@@ -57,10 +57,7 @@ pub(super) struct PutScalingPolicyRequest {
 }
 
 pub(super) async fn put(api: &Api, request: PutScalingPolicyRequest) -> Result<Value, ApiError> {
-    check(
-        request.service_namespace.as_deref(),
-        request.scalable_dimension.as_deref(),
-    )?;
+    check(&request.service_namespace, &request.scalable_dimension)?;
     let (name, resource) = (request.policy_name, request.resource_id.key);
     if name.is_empty() || name.len() > 256 {
         return Err(invalid("PolicyName must have 1 to 256 characters"));
@@ -145,10 +142,7 @@ pub(super) async fn describe(
     api: &Api,
     request: DescribeScalingPoliciesRequest,
 ) -> Result<Value, ApiError> {
-    check(
-        request.service_namespace.as_deref(),
-        request.scalable_dimension.as_deref(),
-    )?;
+    check(&request.service_namespace, &request.scalable_dimension)?;
     let state = api.read().await?;
     let (names, resource) = (&request.policy_names, request.resource_id.as_slice());
     let policies = document::readable::<ScalingPolicy>(&state).into_iter();
@@ -184,10 +178,7 @@ pub(super) async fn delete(
     api: &Api,
     request: DeleteScalingPolicyRequest,
 ) -> Result<Nothing, ApiError> {
-    check(
-        request.service_namespace.as_deref(),
-        request.scalable_dimension.as_deref(),
-    )?;
+    check(&request.service_namespace, &request.scalable_dimension)?;
     let key = key(&request.resource_id.key, &request.policy_name);
     let deleted = document::change(api, &key, |_, known: Option<ScalingPolicy>| {
         known.ok_or_else(|| unknown(&request.policy_name))?;

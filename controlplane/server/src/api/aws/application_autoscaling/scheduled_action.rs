@@ -46,10 +46,7 @@ pub(super) async fn put(
     api: &Api,
     request: PutScheduledActionRequest,
 ) -> Result<Nothing, ApiError> {
-    check(
-        request.service_namespace.as_deref(),
-        request.scalable_dimension.as_deref(),
-    )?;
+    check(&request.service_namespace, &request.scalable_dimension)?;
     let (name, resource) = (&request.scheduled_action_name, &request.resource_id.key);
     if name.is_empty() || name.len() > 256 {
         return Err(invalid("ScheduledActionName must have 1 to 256 characters"));
@@ -118,10 +115,7 @@ pub(super) async fn describe(
     api: &Api,
     request: DescribeScheduledActionsRequest,
 ) -> Result<Value, ApiError> {
-    check(
-        request.service_namespace.as_deref(),
-        request.scalable_dimension.as_deref(),
-    )?;
+    check(&request.service_namespace, &request.scalable_dimension)?;
     let state = api.read().await?;
     let (names, resource) = (
         &request.scheduled_action_names,
@@ -160,10 +154,7 @@ pub(super) async fn delete(
     api: &Api,
     request: DeleteScheduledActionRequest,
 ) -> Result<Nothing, ApiError> {
-    check(
-        request.service_namespace.as_deref(),
-        request.scalable_dimension.as_deref(),
-    )?;
+    check(&request.service_namespace, &request.scalable_dimension)?;
     let name = &request.scheduled_action_name;
     let key = key(&request.resource_id.key, name);
     let text = format!("No scheduled action found for {name}");

@@ -10,7 +10,7 @@ use super::{check_name, group, require};
 use crate::api::Api;
 use crate::api::aws::tags::{Tagged, tag_handlers};
 use crate::convert::tag::{Tag, Tags};
-use crate::error::{ApiError, already_exists, fault, not_found};
+use crate::error::{ApiError, fault, not_found};
 use crate::store::document;
 
 pub(super) fn find(state: &ClusterState, name: &str) -> Result<CodeDeployApplication, ApiError> {
@@ -37,17 +37,14 @@ pub(super) async fn create(api: &Api, request: ApplicationRequest) -> Result<Val
         request.compute_platform == "ECS",
         "computePlatform must be ECS.",
     )?;
-    document::change(api, name, |_, stored| match stored {
-        Some(_) => Err(already_exists(
-            "ApplicationAlreadyExistsException",
-            format!("The application {name} already exists."),
-        )),
-        None => Ok(Some(CodeDeployApplication {
-            name: name.clone(),
-            tags: request.tags.checked()?,
-        })),
-    })
-    .await?;
+
+    let application = CodeDeployApplication {
+        name: name.clone(),
+        tags: request.tags.checked()?,
+    };
+    let code = "ApplicationAlreadyExistsException";
+    let text = format!("The application {name} already exists.");
+    document::create(api, name, &application, code, &text).await?;
     Ok(json!({"applicationId": name_id(name)}))
 }
 

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::{DEPLOYMENT, REVISION, arn_within, daemon_arn, named, read};
 use crate::api::aws::{keyed_page, without_nulls};
-use crate::api::page::{Item, PaginationParams};
+use crate::api::page::PaginationParams;
 use crate::api::{Api, missing, operations};
 use crate::clock;
 use crate::convert::service::rollout_state_reason;

@@ -3,6 +3,7 @@
 
 mod association;
 
+use roadstead_core::arn::short_name;
 use roadstead_core::id::ClusterName;
 use roadstead_core::state::document::capacity_provider::{
     AutoScalingGroupProvider, CapacityProvider,
@@ -76,10 +77,6 @@ fn to_description(api: &Api, provider: CapacityProvider) -> CapacityProviderDesc
         r#type: kind.unwrap_or("EC2_AUTOSCALING"),
         tags: Tags::print(&provider.tags),
     }
-}
-
-fn short(name: &str) -> &str {
-    roadstead_core::arn::short_name(name)
 }
 
 fn refuse(text: impl Into<String>) -> ApiError {
@@ -193,7 +190,7 @@ async fn describe(api: &Api, request: DescribeCapacityProvidersRequest) -> Resul
     let wanted: Vec<&str> = request
         .capacity_providers
         .iter()
-        .map(|provider| short(provider))
+        .map(|provider| short_name(provider))
         .collect();
     let built_in = BUILT_IN_PROVIDERS.map(|name| CapacityProvider {
         name: name.to_owned(),
@@ -227,7 +224,7 @@ struct UpdateCapacityProviderRequest {
 }
 
 async fn update(api: &Api, request: UpdateCapacityProviderRequest) -> Result<Value, ApiError> {
-    let name = short(given(request.name.as_deref(), "name")?).to_owned();
+    let name = short_name(given(request.name.as_deref(), "name")?).to_owned();
     let has_group = request.auto_scaling_group_provider.is_some();
     let given = request.auto_scaling_group_provider.unwrap_or_default();
     if let Some(scaling) = &given.managed_scaling {
@@ -267,7 +264,7 @@ struct DeleteCapacityProviderRequest {
 }
 
 async fn delete(api: &Api, request: DeleteCapacityProviderRequest) -> Result<Value, ApiError> {
-    let name = short(given(
+    let name = short_name(given(
         request.capacity_provider.as_deref(),
         "capacityProvider",
     )?);

@@ -2,16 +2,15 @@
 
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use roadstead_core::state::document::user;
 use roadstead_core::state::principal::Principal;
-use roadstead_core::{ClusterState, Rejection, Timestamp, msgpack};
+use roadstead_core::{ClusterState, Rejection, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::task;
 use crate::access::container::check_execute_is_enabled;
+use crate::api::aws::sealed_token;
 use crate::api::roadstead::live::container_of;
 use crate::api::{Api, operations};
 use crate::convert::given;
@@ -109,8 +108,7 @@ async fn execute(api: &Api, request: ExecuteCommandRequest) -> Result<Value, Api
         },
         until: clock::now().after(EXEC_TOKEN_LIFETIME),
     };
-    let content = msgpack::encode(&allowed).expect("a token can be written");
-    let sealed = api.services.sealing.seal(NAME, &content).await?;
+    let token_value = sealed_token::seal(api, NAME, &allowed).await?;
     let arns = state.arns();
     Ok(json!({
         "clusterArn": arns.cluster(&task.cluster),
@@ -123,7 +121,7 @@ async fn execute(api: &Api, request: ExecuteCommandRequest) -> Result<Value, Api
                 "{}/v1/data-channel/{session_id}?role=publish_subscribe",
                 api.context.address
             ),
-            token_value: format!("{}.{}", sealed.with, URL_SAFE_NO_PAD.encode(sealed.bytes)),
+            token_value,
             session_id,
         },
     }))
@@ -139,18 +137,7 @@ fn arguments(command: &str) -> Vec<String> {
 
 /// Returns the command that a token authorizes, if the token is still valid.
 pub(crate) async fn allowed(api: &Api, token: &str) -> Option<Allowed> {
-    let (with, bytes) = token.split_once('.')?;
-    let bytes = URL_SAFE_NO_PAD.decode(bytes).ok()?;
-    if api.newest().sealing_key.as_deref() != Some(with) {
-        return None;
-    }
-    let content = api
-        .services
-        .sealing
-        .open_with(NAME, &bytes, with)
-        .await
-        .ok()?;
-    let allowed: Allowed = msgpack::decode(&content).ok()?;
+    let allowed: Allowed = sealed_token::open(api, NAME, token).await?;
     (clock::now() < allowed.until && !allowed.is_withdrawn(&api.newest())).then_some(allowed)
 }
 

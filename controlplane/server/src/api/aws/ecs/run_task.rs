@@ -26,35 +26,20 @@ pub(super) async fn run(
 }
 
 async fn carry_out(api: &Api, mut wanted: TaskLaunchRequest) -> Result<RunTaskResponse, ApiError> {
-    for _ in 1..TRIES {
-        match attempt(&mut wanted, api).await {
-            Err(Attempt::Overtaken) => {}
-            Err(Attempt::Refused(refusal)) => return Err(refusal),
-            Ok(response) => return Ok(response),
+    for _ in 0..TRIES {
+        if let Some(response) = attempt(&mut wanted, api).await? {
+            return Ok(response);
         }
     }
-    match attempt(&mut wanted, api).await {
-        Ok(response) => Ok(response),
-        Err(Attempt::Refused(refusal)) => Err(refusal),
-        Err(Attempt::Overtaken) => Err(Rejection::client(
-            "Other requests took the resources while this one was being placed. Try again.",
-        )
-        .into()),
-    }
+    let text = "Other requests took the resources while this one was being placed. Try again.";
+    Err(Rejection::client(text).into())
 }
 
-enum Attempt {
-    Overtaken,
-    Refused(ApiError),
-}
-
-impl<E: Into<ApiError>> From<E> for Attempt {
-    fn from(error: E) -> Self {
-        Self::Refused(error.into())
-    }
-}
-
-async fn attempt(wanted: &mut TaskLaunchRequest, api: &Api) -> Result<RunTaskResponse, Attempt> {
+/// Returns `None` if another request has taken the resources first.
+async fn attempt(
+    wanted: &mut TaskLaunchRequest,
+    api: &Api,
+) -> Result<Option<RunTaskResponse>, ApiError> {
     let mut state = api.read().await?;
     let has_volumes = |id| !state.task_definitions[&id].content.volumes.is_empty();
     if state.awaits_copies() && resolve(&state, wanted.definition.as_deref()).is_ok_and(has_volumes)
@@ -63,7 +48,7 @@ async fn attempt(wanted: &mut TaskLaunchRequest, api: &Api) -> Result<RunTaskRes
     }
     state.active_cluster(&wanted.cluster)?;
     if let Some(response) = wanted.repeated(&state)? {
-        return Ok(response);
+        return Ok(Some(response));
     }
     let id = resolve_in(&state, &wanted.cluster, wanted.definition.as_deref())?;
     // A retry places the same revision.
@@ -77,16 +62,16 @@ async fn attempt(wanted: &mut TaskLaunchRequest, api: &Api) -> Result<RunTaskRes
     check_instances(&state, &wanted.cluster)?;
     let (tasks, failures) = wanted.place(&state, definition);
     if tasks.is_empty() {
-        return Ok(RunTaskResponse {
+        return Ok(Some(RunTaskResponse {
             tasks: Vec::new(),
             failures,
-        });
+        }));
     }
     let ids: Vec<_> = tasks.iter().map(|task| task.id.clone()).collect();
     let at = clock::now();
     let state = match api.write(Command::StartTasks { tasks, at }).await {
         Err(ApiError::Rejected(rejection)) if rejection.exception == Exception::Stale => {
-            return Err(Attempt::Overtaken);
+            return Ok(None);
         }
         written => written?,
     };
@@ -94,5 +79,5 @@ async fn attempt(wanted: &mut TaskLaunchRequest, api: &Api) -> Result<RunTaskRes
     let tasks = started
         .map(|task| convert::to_proto(&state, task))
         .collect();
-    Ok(RunTaskResponse { tasks, failures })
+    Ok(Some(RunTaskResponse { tasks, failures }))
 }

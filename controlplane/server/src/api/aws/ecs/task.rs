@@ -148,25 +148,11 @@ impl Filter {
 
     fn takes(&self, task: &Task) -> bool {
         task.desired_status == self.desired
-            && self
-                .launch_type
-                .is_none_or(|launch_type| task.launch_type() == launch_type)
-            && self
-                .instance
-                .as_ref()
-                .is_none_or(|instance| task.container_instance == *instance)
-            && self
-                .family
-                .as_ref()
-                .is_none_or(|family| task.task_definition.family == *family)
-            && self
-                .started_by
-                .as_ref()
-                .is_none_or(|started_by| task.started_by.as_ref() == Some(started_by))
-            && self
-                .service
-                .as_ref()
-                .is_none_or(|service| task.service_id().as_ref() == Some(service))
+            && fits(self.launch_type, Some(task.launch_type()))
+            && fits(self.instance.as_ref(), Some(&task.container_instance))
+            && fits(self.family.as_ref(), Some(&task.task_definition.family))
+            && fits(self.started_by.as_ref(), task.started_by.as_ref())
+            && (self.service.is_none() || self.service == task.service_id())
     }
 }
 
@@ -184,4 +170,8 @@ pub(in crate::api) fn find<'a>(
         Rejection::invalid(format!("The referenced task was not found. Task: {id}"))
             .because(Cause::TaskNotFound)
     })
+}
+
+fn fits<T: Copy + PartialEq>(filter: Option<T>, value: Option<T>) -> bool {
+    filter.is_none() || filter == value
 }

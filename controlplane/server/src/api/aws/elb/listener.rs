@@ -97,35 +97,21 @@ pub(super) async fn describe(
     let state = api.read().await?;
     let arns = state.arns();
     let weights = described_weights(api, &state);
-    if !request.listener_arns.is_empty() {
-        let find = |arn: &String| {
-            let id = name::listener(Some(arn))?;
-            Ok::<_, Rejection>(convert::to_proto(
-                &arns,
-                &weights.described(state.listener(&id)?),
-            ))
+
+    let mut listed = Vec::new();
+    for arn in &request.listener_arns {
+        listed.push(&**state.listener(&name::listener(Some(arn))?)?);
+    }
+    if listed.is_empty() {
+        listed = match request.load_balancer_arn.as_deref() {
+            Some(arn) => {
+                let balancer = state.load_balancer(&name::load_balancer(Some(arn))?)?;
+                state.listeners_of(&balancer.name).collect()
+            }
+            None => state.listeners.values().map(AsRef::as_ref).collect(),
         };
-        let listeners: Result<Vec<_>, Rejection> = request.listener_arns.iter().map(find).collect();
-        return Ok(DescribeListenersResponse {
-            listeners: for_client(api, listeners?),
-        });
     }
-    let of = request
-        .load_balancer_arn
-        .as_deref()
-        .map(|arn| name::load_balancer(Some(arn)))
-        .transpose()?;
-    if let Some(name) = of
-        .as_ref()
-        .filter(|name| !state.load_balancers.contains_key(*name))
-    {
-        let message = format!("Load balancer '{name}' not found");
-        return Err(Rejection::new(Exception::LoadBalancerNotFound, message).into());
-    }
-    let listed = match &of {
-        Some(name) => Vec::from_iter(state.listeners_of(name)),
-        None => state.listeners.values().map(AsRef::as_ref).collect(),
-    };
+
     let listed = listed
         .into_iter()
         .map(|listener| convert::to_proto(&arns, &weights.described(listener)));

@@ -182,7 +182,7 @@ pub(super) async fn delete(
 }
 
 /// Updates a load balancer's settings.
-async fn change(
+pub(in crate::api) async fn change(
     api: &Api,
     name: &LoadBalancerName,
     change: impl Fn(&ClusterState, &mut LoadBalancerSettings) -> Result<(), Rejection> + Sync,
@@ -206,18 +206,13 @@ fn described(
 ) -> Result<Vec<LoadBalancer>, Rejection> {
     let (arns, subnets) = (state.arns(), Subnets::from_state(state));
     let find = |name: &LoadBalancerName| {
-        let found = state.load_balancers.get(name).map(|balancer| LoadBalancer {
+        let balancer = state.load_balancer(name)?;
+        Ok(LoadBalancer {
             vpc_id: Some(subnets.vpc(&balancer.settings.subnets).to_owned()),
             availability_zones: zones(state, &balancer.settings.subnets),
             dns_name: state.dns_name(balancer),
             canonical_hosted_zone_id: Some(load_balancer_zone_id(name)),
             ..load_balancer_to_proto(&arns, balancer)
-        });
-        found.ok_or_else(|| {
-            Rejection::new(
-                Exception::LoadBalancerNotFound,
-                format!("Load balancer '{name}' not found"),
-            )
         })
     };
     names.iter().map(find).collect()

@@ -7,7 +7,7 @@ use roadstead_core::{Command, Rejection};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::target_group::not_found;
+use super::target_group::find;
 use crate::api::Api;
 use crate::convert::name;
 use crate::error::ApiError;
@@ -37,11 +37,7 @@ async fn change(
 ) -> Result<Value, ApiError> {
     let name = name::target_group(request.target_group_arn.as_deref())?;
     api.change(|state| {
-        let before = &state
-            .target_groups
-            .get(&name)
-            .ok_or_else(|| not_found(&name))?
-            .spec;
+        let before = &find(state, &name)?.spec;
         let named = request.targets.iter().map(|target| {
             address(
                 target.id(),

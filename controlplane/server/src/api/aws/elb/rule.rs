@@ -81,25 +81,14 @@ pub(super) async fn modify(
         [] => None,
         conditions => Some(convert::conditions(conditions)?),
     };
-    let action = match request.actions.as_slice() {
-        [] => None,
-        actions => {
-            let state = api.read().await?;
-            let current = state
-                .listeners
-                .get(&listener)
-                .and_then(|listener| listener.rules.iter().find(|(rule_id, _)| *rule_id == id));
-            Some(
-                action::read(
-                    api,
-                    &listener.load_balancer,
-                    actions,
-                    current.map(|(_, rule)| &rule.action),
-                )
-                .await?,
-            )
-        }
-    };
+    let mut action = None;
+    if !request.actions.is_empty() {
+        let state = api.read().await?;
+        let rules = state.listeners.get(&listener).map(|stored| &stored.rules);
+        let current = rules.and_then(|rules| rules.iter().find(|(other, _)| *other == id));
+        let current = current.map(|(_, rule)| &rule.action);
+        action = Some(action::read(api, &listener.load_balancer, &request.actions, current).await?);
+    }
     let transforms = match (request.transforms.as_slice(), request.reset_transforms()) {
         ([], false) => None,
         ([_, ..], true) => {

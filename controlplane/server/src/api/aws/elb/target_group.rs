@@ -8,7 +8,7 @@ use roadstead_core::id::TargetGroupName;
 use roadstead_core::state::load_balancer::Listener;
 use roadstead_core::state::service::{GroupCheck, ServiceStatus, ServiceUpdate};
 use roadstead_core::state::tagged::TaggedResource;
-use roadstead_core::state::target_group::DeclaredTargetSettings;
+use roadstead_core::state::target_group::{DeclaredTargetSettings, TargetGroup};
 use roadstead_core::state::task::Task;
 use roadstead_core::targets::{self, Target};
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
@@ -98,8 +98,7 @@ async fn changed(
 ) -> Result<Vec<elb::TargetGroup>, ApiError> {
     let name = name::target_group(request.target_group_arn.as_deref())?;
     let decide = |state: &ClusterState| {
-        let group = state.target_groups.get(&name);
-        let known = &group.ok_or_else(|| not_found(&name))?.spec;
+        let known = &find(state, &name)?.spec;
         Ok(Command::ModifyTargetGroup {
             name: name.clone(),
             spec: convert::changed(known.clone(), request)?,
@@ -264,10 +263,7 @@ pub(super) async fn health(
 ) -> Result<DescribeTargetHealthResponse, ApiError> {
     let name = name::target_group(request.target_group_arn.as_deref())?;
     let state = api.read().await?;
-    let group = state
-        .target_groups
-        .get(&name)
-        .ok_or_else(|| not_found(&name))?;
+    let group = find(&state, &name)?;
     let arn = state.home_arns().target_group(&name);
     let addresses = &group.spec.elsewhere.remote | &group.spec.elsewhere.registered;
     let remote = report::remote_health(api, &arn, &addresses).await;
@@ -329,19 +325,17 @@ fn described(
     state: &ClusterState,
     names: &[TargetGroupName],
 ) -> Result<Vec<elb::TargetGroup>, Rejection> {
-    let find = |name: &TargetGroupName| {
-        let found = state
-            .target_groups
-            .get(name)
-            .map(|group| convert::to_proto(state, group));
-        found.ok_or_else(|| not_found(name))
-    };
-    names.iter().map(find).collect()
+    let describe = |name: &TargetGroupName| Ok(convert::to_proto(state, find(state, name)?));
+    names.iter().map(describe).collect()
 }
 
-pub(super) fn not_found(name: &TargetGroupName) -> Rejection {
-    Rejection::new(
-        Exception::TargetGroupNotFound,
-        format!("Target group '{name}' not found"),
-    )
+pub(super) fn find<'a>(
+    state: &'a ClusterState,
+    name: &TargetGroupName,
+) -> Result<&'a Arc<TargetGroup>, Rejection> {
+    let Some(group) = state.target_groups.get(name) else {
+        let text = format!("Target group '{name}' not found");
+        return Err(Rejection::new(Exception::TargetGroupNotFound, text));
+    };
+    Ok(group)
 }

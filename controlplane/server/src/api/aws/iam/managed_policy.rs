@@ -179,9 +179,8 @@ async fn change(
         let text = format!("Policy {arn} is managed by AWS and cannot be changed.");
         return Err(Rejection::validation(text).into());
     }
-    let state = document::change(api, short(arn), |state, known: Option<ManagedPolicy>| {
-        let known = known.filter(|policy| arn_of(state, policy) == arn);
-        let mut policy = known.ok_or_else(|| unknown(arn))?;
+    let state = document::change(api, short(arn), |state, _| {
+        let mut policy = found(state, arn)?;
         change(&mut policy);
         Ok(Some(policy))
     });
@@ -284,17 +283,14 @@ async fn list(api: &Api, request: ListPoliciesRequest) -> Result<Value, ApiError
 
 async fn delete(api: &Api, request: PolicyRequest) -> Result<Nothing, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
-    let deleted = document::change(api, short(arn), |state, known: Option<ManagedPolicy>| {
-        let own = arn_of(state, &known.ok_or_else(|| unknown(arn))?);
-        if own != arn {
-            return Err(unknown(arn));
-        }
+    let deleted = document::change(api, short(arn), |state, _: Option<ManagedPolicy>| {
+        found(state, arn)?;
         let mut roles = state.roles.values();
-        let role = roles.find(|role| role.attached_policies.contains(&own));
+        let role = roles.find(|role| role.attached_policies.contains(arn));
         let holder = role
             .map(|role| role.name.to_string())
-            .or_else(|| super::boundary::holder(state, &own));
-        if let Some(holder) = holder.or_else(|| user::with_policy(state, &own).next()) {
+            .or_else(|| super::boundary::holder(state, arn));
+        if let Some(holder) = holder.or_else(|| user::with_policy(state, arn).next()) {
             let text = format!("Cannot delete a policy attached to entities: {holder} has it.");
             return Err(Rejection::new(Exception::DeleteConflict, text).into());
         }

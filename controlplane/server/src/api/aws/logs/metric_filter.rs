@@ -53,21 +53,13 @@ pub(super) async fn put(api: &Api, request: PutMetricFilterRequest) -> Result<No
         created_at: clock::now(),
     };
     check(&filter, &pattern(&filter.pattern)?).map_err(Rejection::invalid)?;
-    document::change(
-        api,
-        &key(&filter.group, &filter.name),
-        |state, known: Option<MetricFilter>| {
-            within(
-                state
-                    .documents_in(DocumentKind::MetricFilter, &filter.group)
-                    .count()
-                    + usize::from(known.is_none()),
-                MAX_FILTERS,
-                "A log group's list of metric filters",
-            )?;
-            Ok(Some(filter.clone()))
-        },
-    )
+    let key = key(&filter.group, &filter.name);
+    document::change(api, &key, |state, known: Option<MetricFilter>| {
+        let filters = state.documents_in(DocumentKind::MetricFilter, &filter.group);
+        let count = filters.count() + usize::from(known.is_none());
+        within(count, MAX_FILTERS, "A log group's list of metric filters")?;
+        Ok(Some(filter.clone()))
+    })
     .await?;
     Ok(Nothing {})
 }

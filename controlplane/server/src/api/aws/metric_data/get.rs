@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::math::{Math, Scope, Source};
 use super::search::Search;
-use super::{Dimension, MAX_NAME_LENGTH, Metric, at_most, invalid, label, text, time};
+use super::{Dimension, MAX_NAME_LENGTH, Metric, at_most, invalid, label, named, text, time};
 use crate::api::Api;
 use crate::error::ApiError;
 use crate::metrics::{self, MetricQuery, Statistic, cloudwatch};
@@ -255,39 +255,27 @@ async fn found_series<'a>(
 
 fn scope<'a>(queries: &'a [MetricDataQuery], range: &Range<u64>) -> Result<Scope<'a>, ApiError> {
     let (mut scope, mut ids) = (Scope::default(), BTreeSet::new());
-    for MetricDataQuery {
-        id,
-        metric_stat:
-            MetricStat {
-                metric,
-                period,
-                stat,
-                unit,
-            },
-        expression,
-        period: outer,
-        ..
-    } in queries
-    {
+    for request in queries {
+        let (id, stat) = (&request.id, &request.metric_stat);
         if !ids.insert(text(id, MAX_NAME_LENGTH, "Id")?) {
             return Err(invalid(format!("Id {id} is given twice.")));
         }
-        match expression {
-            Some(expression) if stat.is_empty() => scope
-                .expressions
-                .extend([(id.as_str(), expression.as_str())]),
+        match &request.expression {
+            Some(expression) if stat.stat.is_empty() => {
+                scope.expressions.insert(id.as_str(), expression.as_str());
+            }
             Some(_) => {
                 return Err(invalid(format!(
                     "Query {id} can have an Expression or a MetricStat, but not both."
                 )));
             }
-            None => scope.metrics.extend([(
-                id.as_str(),
-                (
-                    query(metric.parse()?, stat, outer.unwrap_or(*period), range)?,
-                    unit.clone(),
-                ),
-            )]),
+            None => {
+                let period = request.period.unwrap_or(stat.period);
+                let metric = query(stat.metric.parse()?, &stat.stat, period, range)?;
+                scope
+                    .metrics
+                    .insert(id.as_str(), (metric, stat.unit.clone()));
+            }
         }
     }
     Ok(scope)
@@ -348,14 +336,15 @@ pub(super) async fn statistics(
         return Err(invalid("Statistics or ExtendedStatistics is required."));
     }
     let range = range(&request.start_time, &request.end_time)?;
-    let metric = Metric {
-        namespace: request.namespace,
-        metric_name: request.metric_name,
-        dimensions: request.dimensions,
-    };
+
     let mut datapoints = BTreeMap::<_, Datapoint>::new();
     for name in names {
-        let query = query(metric.parse()?, &name, request.period, &range)?;
+        let metric = named(
+            &request.namespace,
+            &request.metric_name,
+            &request.dimensions,
+        )?;
+        let query = query(metric, &name, request.period, &range)?;
         let periods = (range.end - range.start) / u64::from(query.period);
         if periods > MAX_PERIODS {
             return Err(invalid(format!(
@@ -383,7 +372,7 @@ pub(super) async fn statistics(
         }
     }
     Ok(json!({
-        "Label": metric.metric_name,
+        "Label": request.metric_name,
         "Datapoints": datapoints.into_values().collect::<Vec<_>>(),
     }))
 }
@@ -412,15 +401,10 @@ fn query(
             "Period must be a multiple of {step} for this StartTime: points of 10 s are kept for a day, and of a minute for two weeks."
         )));
     }
-    let cloudwatch::Metric {
-        namespace,
-        name,
-        dimensions,
-    } = metric;
     let query = MetricQuery {
-        namespace,
-        name,
-        dimensions,
+        namespace: metric.namespace,
+        name: metric.name,
+        dimensions: metric.dimensions,
         statistic: statistic.parse().map_err(invalid)?,
         period,
         range: range.start / step * step..range.end.next_multiple_of(step),

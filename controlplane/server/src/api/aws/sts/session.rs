@@ -3,14 +3,13 @@
 
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use roadstead_core::Timestamp;
 use roadstead_core::id::AccessKeyId;
 use roadstead_core::state::principal::Session;
-use roadstead_core::{Timestamp, msgpack};
 use serde::{Deserialize, Serialize};
 
 use crate::api::Api;
+use crate::api::aws::sealed_token;
 use crate::convert::date;
 use crate::error::ApiError;
 use crate::{clock, id, sealing};
@@ -52,36 +51,18 @@ pub(crate) async fn make(
         secret: secret.clone(),
         until,
     };
-    let content = msgpack::encode(&content).expect("a session can be written");
-    let sealed = api
-        .services
-        .sealing
-        .seal(&sealing::session(&key), &content)
-        .await?;
+    let session_token = sealed_token::seal(api, &sealing::session(&key), &content).await?;
     Ok(Credentials {
         access_key_id: key.to_string(),
         secret_access_key: secret,
-        session_token: format!("{}.{}", sealed.with, URL_SAFE_NO_PAD.encode(sealed.bytes)),
+        session_token,
         expiration: date(until),
     })
 }
 
 /// Unseals the token of a signed request. Returns `None` unless this control plane issued it for `key`.
 pub(crate) async fn open(api: &Api, key: &AccessKeyId, token: &str) -> Option<Opened> {
-    let (with, bytes) = token.split_once('.')?;
-    let bytes = URL_SAFE_NO_PAD.decode(bytes).ok()?;
-    // Only the sealing key recorded in the state may be requested from other servers.
-    if api.newest().sealing_key.as_deref() != Some(with) {
-        return None;
-    }
-    let name = sealing::session(key);
-    let content = api
-        .services
-        .sealing
-        .open_with(&name, &bytes, with)
-        .await
-        .ok()?;
-    let sealed: Sealed = msgpack::decode(&content).ok()?;
+    let sealed: Sealed = sealed_token::open(api, &sealing::session(key), token).await?;
     Some(Opened {
         is_over: sealed.until <= clock::now(),
         session: sealed.session,

@@ -1,14 +1,15 @@
 //! Attaches web ACLs to load balancers.
 
+use roadstead_core::ClusterState;
 use roadstead_core::id::LoadBalancerName;
 use roadstead_core::state::document::waf::WebAcl;
-use roadstead_core::state::load_balancer::{LoadBalancer, LoadBalancerSettings};
-use roadstead_core::{ClusterState, Command};
+use roadstead_core::state::load_balancer::LoadBalancer;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{invalid, resource, web_acl};
 use crate::api::Api;
+use crate::api::aws::elb::load_balancer;
 use crate::convert::name;
 use crate::error::{ApiError, not_found};
 
@@ -77,17 +78,9 @@ async fn set(
     name: &LoadBalancerName,
     web_acl: Option<String>,
 ) -> Result<Value, ApiError> {
-    api.change(|state| {
-        let before = state.load_balancer(name)?.settings.clone();
-        let settings = LoadBalancerSettings {
-            web_acl: web_acl.clone(),
-            ..before.clone()
-        };
-        Ok(Command::ModifyLoadBalancer {
-            name: name.clone(),
-            settings,
-            before,
-        })
+    load_balancer::change(api, name, |_, settings| {
+        settings.web_acl.clone_from(&web_acl);
+        Ok(())
     })
     .await?;
     Ok(json!({}))

@@ -76,25 +76,16 @@ pub(super) async fn list(api: &Api, request: ListRequest) -> Result<Value, ApiEr
 }
 
 pub(super) async fn update(api: &Api, request: IpSetRequest) -> Result<Value, ApiError> {
-    let IpSetRequest {
-        name,
-        scope,
-        id,
-        lock_token,
-        description,
-        addresses,
-        ..
-    } = request;
     let reference = Reference {
-        name,
-        scope,
-        id,
-        lock_token,
+        name: request.name,
+        scope: request.scope,
+        id: request.id,
+        lock_token: request.lock_token,
     };
     reference
         .change(api, |_, mut set: IpSet| {
-            set.description.clone_from(&description);
-            set.content.ranges.clone_from(&addresses);
+            set.description.clone_from(&request.description);
+            set.content.ranges.clone_from(&request.addresses);
             check(&set.content)?;
             Ok(Some(set))
         })

@@ -77,24 +77,16 @@ pub(super) async fn list(api: &Api, request: ListRequest) -> Result<Value, ApiEr
 
 pub(super) async fn update(api: &Api, request: WebAclRequest) -> Result<Value, ApiError> {
     let content = request.content();
-    let WebAclRequest {
-        name,
-        scope,
-        id,
-        lock_token,
-        description,
-        ..
-    } = request;
     let reference = Reference {
-        name,
-        scope,
-        id,
-        lock_token,
+        name: request.name,
+        scope: request.scope,
+        id: request.id,
+        lock_token: request.lock_token,
     };
     reference
         .change(api, |state, acl: WebAcl| {
             let acl = WebAcl {
-                description: description.clone(),
+                description: request.description.clone(),
                 content: Rules {
                     logging: acl.content.logging,
                     ..content.clone()

@@ -1,12 +1,13 @@
 //! Associates capacity providers and a default strategy with a cluster.
 
 use roadstead_core::Command;
+use roadstead_core::arn::short_name;
 use roadstead_core::state::document::capacity_provider::CapacityProvider;
 use roadstead_core::state::service::check_capacity;
 use roadstead_proto::ecs::{self, CapacityProviderStrategyItem};
 use serde::{Deserialize, Serialize};
 
-use super::{BUILT_IN_PROVIDERS, CreateCapacityProviderRequest, create, refuse, short};
+use super::{BUILT_IN_PROVIDERS, CreateCapacityProviderRequest, create, refuse};
 use crate::api::Api;
 use crate::api::aws::ecs::cluster;
 use crate::convert::name;
@@ -33,7 +34,7 @@ pub(super) async fn put(
 ) -> Result<PutClusterCapacityProvidersResponse, ApiError> {
     let name = name::cluster(request.cluster.as_deref());
     let providers = request.capacity_providers.iter();
-    let mut providers = Vec::from_iter(providers.map(|name| short(name).to_owned()));
+    let mut providers = Vec::from_iter(providers.map(|name| short_name(name).to_owned()));
     let default_strategy =
         convert::capacity_providers(&request.default_capacity_provider_strategy)?;
     // A Managed Instances provider is available in its cluster without being listed.

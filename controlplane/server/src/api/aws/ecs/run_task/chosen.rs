@@ -52,7 +52,7 @@ async fn start(api: &Api, request: StartTaskRequest) -> Result<RunTaskResponse, 
         let text = "containerInstances must name 1 to 10 container instances.";
         return Err(Rejection::invalid(text).into());
     }
-    let wanted = TaskLaunchRequest::read(RunTaskRequest {
+    let mut wanted = TaskLaunchRequest::read(RunTaskRequest {
         cluster: request.cluster,
         task_definition: request.task_definition,
         group: request.group,
@@ -66,12 +66,6 @@ async fn start(api: &Api, request: StartTaskRequest) -> Result<RunTaskResponse, 
         volume_configurations: request.volume_configurations,
         ..RunTaskRequest::default()
     })?;
-    carry_out(
-        api,
-        TaskLaunchRequest {
-            instances,
-            ..wanted
-        },
-    )
-    .await
+    wanted.instances = instances;
+    carry_out(api, wanted).await
 }

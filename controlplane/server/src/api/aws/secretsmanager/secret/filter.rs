@@ -6,35 +6,22 @@ use roadstead_proto::secretsmanager::Filter;
 
 /// Returns whether a secret matches at least one value of every filter.
 pub(super) fn fits(filters: &[Filter], secret: &Secret) -> Result<bool, Rejection> {
-    let name = || vec![secret.name.as_str()];
-    let description = || {
-        secret
-            .description
-            .as_deref()
-            .into_iter()
-            .collect::<Vec<_>>()
-    };
-    let keys = || {
-        secret
-            .tags
-            .iter()
-            .map(|(key, _)| key.as_str())
-            .collect::<Vec<_>>()
-    };
-    let values = || {
-        secret
-            .tags
-            .iter()
-            .map(|(_, value)| value.as_str())
-            .collect::<Vec<_>>()
-    };
+    let name = [secret.name.as_str()];
+    let description = secret.description.as_deref();
+    let (keys, values): (Vec<&str>, Vec<&str>) = secret
+        .tags
+        .iter()
+        .map(|(key, value)| (key.as_str(), value.as_str()))
+        .unzip();
+    let all = [&name[..], description.as_slice(), &keys, &values].concat();
+
     for filter in filters {
-        let own = match filter.key.as_deref().unwrap_or("all") {
-            "name" => name(),
-            "description" => description(),
-            "tag-key" => keys(),
-            "tag-value" => values(),
-            "all" => [name(), description(), keys(), values()].concat(),
+        let own: &[&str] = match filter.key.as_deref().unwrap_or("all") {
+            "name" => &name,
+            "description" => description.as_slice(),
+            "tag-key" => &keys,
+            "tag-value" => &values,
+            "all" => &all,
             other => {
                 return Err(Rejection::invalid(format!(
                     "Filters may have the keys name, description, tag-key, tag-value and all, not '{other}'."
