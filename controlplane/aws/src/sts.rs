@@ -1,6 +1,6 @@
 //! Assumes IAM roles.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::api::STS;
 use crate::credentials::parse_time;
@@ -36,18 +36,36 @@ impl Client {
             ),
         };
         let input = json!({"RoleArn": role, "RoleSessionName": session, field: value});
-        let response = client.call(STS, operation, &input).await?;
-        let field = |name: &str| {
-            let value = response["credentials"][name].as_str().map(str::to_owned);
-            value.ok_or_else(|| Error::invalid("the response contains no credentials"))
-        };
-        Ok(Expiring {
-            value: Credentials {
-                access_key: field("accessKeyId")?,
-                secret_key: field("secretAccessKey")?,
-                session_token: Some(field("sessionToken")?),
-            },
-            expires_at: parse_time(&field("expiration")?)?,
-        })
+        credentials(&client.call(STS, operation, &input).await?)
+    }
+}
+
+fn credentials(response: &Value) -> Result<Expiring<Credentials>, Error> {
+    let field = |name: &str| {
+        let value = response["credentials"][name].as_str().map(str::to_owned);
+        value.ok_or_else(|| Error::invalid("the response contains no credentials"))
+    };
+    let token = Some(field("sessionToken")?);
+    Ok(Expiring {
+        value: Credentials::new(field("accessKeyId")?, field("secretAccessKey")?, token)?,
+        expires_at: parse_time(&field("expiration")?)?,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_that_cannot_go_into_a_header_is_an_error() {
+        for (token, is_valid) in [("a+b/c=", true), ("a\nb", false)] {
+            let response = json!({"credentials": {
+                "accessKeyId": "key",
+                "secretAccessKey": "secret",
+                "sessionToken": token,
+                "expiration": "2027-01-08T12:00:00Z",
+            }});
+            assert_eq!(credentials(&response).is_ok(), is_valid, "{token:?}");
+        }
     }
 }
