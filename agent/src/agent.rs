@@ -110,7 +110,7 @@ pub async fn run(
         started?;
     }
     let ending = ShutdownSignals {
-        asked: stop,
+        requested: stop,
         ..ShutdownSignals::default()
     };
     let stop = ending.now.clone();
@@ -125,7 +125,7 @@ pub async fn run(
     roadstead_client::spawn(keep_network(Arc::clone(&network), stop.clone()));
     let task_network = start_task_network(&config, &network);
     let Some(task_network) = ending
-        .asked
+        .requested
         .run_until_cancelled(task_network)
         .await
         .transpose()?
@@ -149,7 +149,7 @@ pub async fn run(
         config.data_dir.clone(),
     ));
     let Some(runtime) = ending
-        .asked
+        .requested
         .run_until_cancelled(connect(&config, &network, &registry))
         .await
     else {
@@ -237,14 +237,18 @@ async fn serve(
         volumes.clone(),
         settings,
     );
-    let Some(engine) = ending.asked.run_until_cancelled(Box::pin(restore)).await else {
+    let Some(engine) = ending
+        .requested
+        .run_until_cancelled(Box::pin(restore))
+        .await
+    else {
         return Ok(());
     };
     let (desired, wanted) = watch::channel(None);
     let (announce, end_notice) = watch::channel(String::new());
     let (report, reported) = watch::channel(TaskReport::default());
-    let (open_stream, asked) = mpsc::channel(STREAM_REQUEST_CAPACITY);
-    let (ask_usage, usage_asked) = mpsc::channel(USAGE_REQUEST_CAPACITY);
+    let (open_stream, stream_requests) = mpsc::channel(STREAM_REQUEST_CAPACITY);
+    let (ask_usage, usage_requests) = mpsc::channel(USAGE_REQUEST_CAPACITY);
     let (evict, evictions) = mpsc::channel(EVICTIONS_AT_ONCE);
     let (pressure, disk_pressure) = watch::channel(false);
     let disk = disk::Monitor {
@@ -321,8 +325,8 @@ async fn serve(
         ending.now.run_until_cancelled(disk.run()),
         ending.now.run_until_cancelled(forward),
         session.run(&ending.now),
-        streams.run(asked, &ending.now),
-        usage::answer(sampled, config, newest, usage_asked, &ending.now)
+        streams.run(stream_requests, &ending.now),
+        usage::answer(sampled, config, newest, usage_requests, &ending.now)
     );
     Ok(())
 }

@@ -25,14 +25,14 @@ type Failure = Box<dyn Error + Send + Sync>;
 /// # Errors
 /// Fails if the records cannot be listed.
 pub fn tasks(config: &Config) -> Result<Vec<HostTask>, Failure> {
-    let told = |task: Task| HostTask {
+    let to_host_task = |task: Task| HostTask {
         id: Some(task.definition.id.to_string()),
         task_definition: Some(format!(
             "{}:{}",
             task.definition.family, task.definition.revision
         )),
     };
-    Ok(live(config)?.into_iter().map(told).collect())
+    Ok(live(config)?.into_iter().map(to_host_task).collect())
 }
 
 /// Describes the tasks that are meant to keep running, for a restored control plane.

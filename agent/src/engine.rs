@@ -84,7 +84,7 @@ pub(crate) struct Engine<R> {
     /// Failed actions, with the time of their next retry.
     paused: BTreeMap<Action, (Instant, Backoff)>,
     effects: JoinSet<(Action, Outcome)>,
-    told: names::PublishedNames,
+    published_names: names::PublishedNames,
 }
 
 impl<R: Runtime> Engine<R> {
@@ -135,7 +135,7 @@ impl<R: Runtime> Engine<R> {
             spans: BTreeMap::new(),
             paused: BTreeMap::new(),
             effects: JoinSet::new(),
-            told: names::PublishedNames::default(),
+            published_names: names::PublishedNames::default(),
         })
     }
 

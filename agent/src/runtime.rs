@@ -124,13 +124,13 @@ pub trait Runtime: Send + Sync + 'static {
         kept: &BTreeMap<ContainerId, Attachment>,
     ) -> impl Future<Output = Result<BTreeMap<ContainerId, ContainerProgress>, RuntimeError>> + Send;
 
-    /// Prepares a container's image, from its registry or the local store. Registry responses from before `asked` are
+    /// Prepares a container's image, from its registry or the local store. Registry responses from before `requested_at` are
     /// considered stale.
     fn pull(
         &self,
         id: &ContainerId,
         definition: &ContainerDefinition,
-        asked: Instant,
+        requested_at: Instant,
     ) -> impl Future<Output = Result<Image, RuntimeError>> + Send;
 
     /// Creates and starts a container. Does nothing if it is already running.

@@ -146,9 +146,9 @@ async fn events_are_followed_through_a_failover_and_read_without_a_quorum() -> a
     for (server, name) in [(1, "default"), (2, "second"), (3, "third")] {
         create(server, name).await?;
     }
-    let told = ["default", "second", "third", "after"]
+    let lines = ["default", "second", "third", "after"]
         .map(|name| format!("Cluster created: {name}. [CreateCluster by root (local)]"));
-    let told = told.each_ref().map(String::as_str);
+    let lines = lines.each_ref().map(String::as_str);
     let members = Client::new(&directory.join("1.sock"))?.members().await?;
     let leader = 1 + members
         .iter()
@@ -160,11 +160,11 @@ async fn events_are_followed_through_a_failover_and_read_without_a_quorum() -> a
     let arguments = ["events", "-f", &flag(leader), &flag(stays)];
     let _follower = Process::start("events", &binaries::ctl(), arguments, log.clone())?;
     let followed = || Ok(fs::read_to_string(&log)?);
-    wait_for_output(&told[..3], followed).await?;
+    wait_for_output(&lines[..3], followed).await?;
     servers[leader - 1].kill()?;
     create(stays, "after").await?;
     assert_eq!(
-        wait_for_output(&told, followed)
+        wait_for_output(&lines, followed)
             .await?
             .matches("Cluster created")
             .count(),
@@ -173,8 +173,8 @@ async fn events_are_followed_through_a_failover_and_read_without_a_quorum() -> a
 
     // A server that lacks the history, like one that has just joined, asks the others.
     fs::remove_dir_all(directory.join(format!("{other}/actions")))?;
-    wait_for_output(&told, || ctl(other, &["events"])).await?;
+    wait_for_output(&lines, || ctl(other, &["events"])).await?;
     servers[other - 1].kill()?;
-    wait_for_output(&told, || ctl(stays, &["events", "--since", "1h"])).await?;
+    wait_for_output(&lines, || ctl(stays, &["events", "--since", "1h"])).await?;
     Ok(())
 }

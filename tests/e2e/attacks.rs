@@ -148,10 +148,10 @@ async fn tls_has_no_weakness_above_low() -> anyhow::Result<()> {
         .output();
     let output = timeout(SCAN_DEADLINE, scan).await?;
     let output = output.context("testssl is installed by tests/setup.sh extended")?;
-    let told = String::from_utf8_lossy(&output.stdout).into_owned();
+    let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
     ensure!(
-        told.contains("Testing vulnerabilities"),
-        "it did not scan: {told}"
+        stdout.contains("Testing vulnerabilities"),
+        "it did not scan: {stdout}"
     );
     let findings: serde_json::Value = serde_json::from_str(&fs::read_to_string(findings)?)?;
     let findings = findings.as_array().context("findings are a list")?;

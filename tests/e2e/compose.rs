@@ -17,14 +17,14 @@ const DEADLINE: Duration = Duration::from_secs(60);
 
 fn ctl(cluster: &Cluster, arguments: &[&str]) -> anyhow::Result<String> {
     let output = cluster.ctl(arguments)?;
-    let said =
+    let streams =
         [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
     ensure!(
         output.status.success(),
         "ctl {arguments:?}: {}",
-        said.concat()
+        streams.concat()
     );
-    Ok(said.concat())
+    Ok(streams.concat())
 }
 
 /// Returns the running tasks of each service.
@@ -65,10 +65,10 @@ async fn as_tutorials_have_them() -> anyhow::Result<()> {
     let file = folder.join("compose.yaml");
     let apply = ["apply", &file.display().to_string()];
     fs::write(&file, &compose)?;
-    let said = ctl(&cluster, &apply)?;
+    let output = ctl(&cluster, &apply)?;
     ensure!(
-        !said.contains("a task failed") && !said.contains("left out"),
-        "{said}"
+        !output.contains("a task failed") && !output.contains("left out"),
+        "{output}"
     );
 
     let url = Url::local(port, "/");
@@ -92,13 +92,13 @@ async fn as_tutorials_have_them() -> anyhow::Result<()> {
         .replace("TITLE=Guestbook", "TITLE=Visitors")
         .replace("replicas: 2", "replicas: 3");
     fs::write(&file, changed)?;
-    let said = ctl(&cluster, &apply)?;
+    let output = ctl(&cluster, &apply)?;
     for part in [
         "guestbook:1 → guestbook:2",
         "desiredCount: 2 → 3",
         "9 other resources are unchanged",
     ] {
-        ensure!(said.contains(part), "no `{part}` in {said}");
+        ensure!(output.contains(part), "no `{part}` in {output}");
     }
     load.wait_for_answers(10).await?;
     let report = load.stop();

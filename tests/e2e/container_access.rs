@@ -76,8 +76,8 @@ async fn start() -> anyhow::Result<Cluster> {
 
 fn succeeds(cluster: &Cluster, arguments: &[&str]) -> anyhow::Result<String> {
     let output = cluster.ctl(arguments)?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{arguments:?}: {said}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{arguments:?}: {stderr}");
     Ok(String::from_utf8(output.stdout)?)
 }
 
@@ -124,37 +124,37 @@ fn commands_end_as_they_do_there(cluster: &Cluster) -> anyhow::Result<()> {
     };
     let ended = exec(&["sh", "-c", "echo out; echo err >&2; exit 3"])?;
     assert_eq!(ended, (Some(3), "out\n".to_owned(), "err\n".to_owned()));
-    let (code, _, said) = exec(&["nothing"])?;
+    let (code, _, stderr) = exec(&["nothing"])?;
     assert_eq!(
-        (code, said.as_str()),
+        (code, stderr.as_str()),
         (
             Some(127),
             "error: there is no program \"nothing\" in the container\n"
         )
     );
-    let (code, _, said) = exec(&["bash"])?;
+    let (code, _, stderr) = exec(&["bash"])?;
     assert!(
-        code == Some(127) && said.contains("image has no bash"),
-        "{said}"
+        code == Some(127) && stderr.contains("image has no bash"),
+        "{stderr}"
     );
-    let (code, _, said) = exec(&["/srv"])?;
+    let (code, _, stderr) = exec(&["/srv"])?;
     assert!(
-        code == Some(126) && said.contains("is not a regular file"),
-        "{said}"
+        code == Some(126) && stderr.contains("is not a regular file"),
+        "{stderr}"
     );
     let nowhere = cluster.ctl(&["exec", "--workdir", "/not/there", SERVICE, "id"])?;
-    let said = String::from_utf8(nowhere.stderr)?;
+    let stderr = String::from_utf8(nowhere.stderr)?;
     assert!(
-        nowhere.status.code() == Some(126) && said.contains("directory \"/not/there\""),
-        "{said}"
+        nowhere.status.code() == Some(126) && stderr.contains("directory \"/not/there\""),
+        "{stderr}"
     );
     let root = cluster.ctl(&["exec", "--user", "7:8", SERVICE, "id"])?;
     assert_eq!(String::from_utf8(root.stdout)?, "uid=7 gid=8\n");
     let unknown = cluster.ctl(&["exec", "nobody", "--", "id"])?;
-    let said = String::from_utf8(unknown.stderr)?;
+    let stderr = String::from_utf8(unknown.stderr)?;
     assert!(
-        unknown.status.code() == Some(1) && said.contains("no task or service named"),
-        "{said}"
+        unknown.status.code() == Some(1) && stderr.contains("no task or service named"),
+        "{stderr}"
     );
     Ok(())
 }
@@ -293,10 +293,10 @@ fn trees_are_copied(cluster: &Cluster) -> anyhow::Result<()> {
     // Kernel-generated files are skipped: some are unreadable and some are infinite.
     let whole = cluster.directory().join("whole").display().to_string();
     let copied = cluster.ctl(&["cp", "box:/", &whole])?;
-    let said = String::from_utf8(copied.stderr)?;
+    let stderr = String::from_utf8(copied.stderr)?;
     assert!(
-        copied.status.success() && said.contains("warning: device files were skipped"),
-        "{said}"
+        copied.status.success() && stderr.contains("warning: device files were skipped"),
+        "{stderr}"
     );
     let status = format!("{back}/status");
     succeeds(cluster, &["cp", "box:/proc/1/status", &status])?;
@@ -307,16 +307,16 @@ fn trees_are_copied(cluster: &Cluster) -> anyhow::Result<()> {
     );
     assert_eq!(fs::read_dir(format!("{whole}/proc"))?.count(), 0);
     let missing = cluster.ctl(&["cp", "box:/no\u{1b}thing", "."])?;
-    let said = String::from_utf8(missing.stderr)?;
+    let stderr = String::from_utf8(missing.stderr)?;
     assert!(
-        !missing.status.success() && said.contains("No such file") && !said.contains('\u{1b}'),
-        "{said}"
+        !missing.status.success() && stderr.contains("No such file") && !stderr.contains('\u{1b}'),
+        "{stderr}"
     );
     let nowhere = cluster.ctl(&["cp", &there, "box:/not/there/yet"])?;
-    let said = String::from_utf8(nowhere.stderr)?;
+    let stderr = String::from_utf8(nowhere.stderr)?;
     assert!(
-        said.contains("there is no directory \"/not/there\" in the container"),
-        "{said}"
+        stderr.contains("there is no directory \"/not/there\" in the container"),
+        "{stderr}"
     );
     Ok(())
 }
@@ -352,11 +352,11 @@ fn a_port_that_is_not_published_answers(cluster: &Cluster) -> anyhow::Result<()>
     };
     assert_eq!(String::from_utf8(get(&page)?.stdout)?, "from inside");
     assert!(!get(&nothing)?.status.success());
-    let said = BufReader::new(errors.context("no errors")?)
+    let stderr = BufReader::new(errors.context("no errors")?)
         .lines()
         .next()
         .context("it says nothing")??;
-    assert!(said.contains("nothing answers on port 1"), "{said}");
+    assert!(stderr.contains("nothing answers on port 1"), "{stderr}");
     Ok(())
 }
 

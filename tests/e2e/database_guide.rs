@@ -43,18 +43,18 @@ fn run(cluster: &Cluster, script: &str) -> anyhow::Result<Result<String, String>
         .env("HOME", cluster.directory())
         .env("ROADSTEAD_ENDPOINT", endpoint)
         .output()?;
-    let [out, said] = [output.stdout, output.stderr]
+    let [out, stderr] = [output.stdout, output.stderr]
         .map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned());
     Ok(if output.status.success() {
         Ok(out)
     } else {
-        Err(said)
+        Err(stderr)
     })
 }
 
 /// Runs a script that has to succeed.
 fn succeed(cluster: &Cluster, script: &str) -> anyhow::Result<String> {
-    run(cluster, script)?.map_err(|said| anyhow::anyhow!("{script}: {said}"))
+    run(cluster, script)?.map_err(|stderr| anyhow::anyhow!("{script}: {stderr}"))
 }
 
 /// Waits until the web application responds with `expected`.

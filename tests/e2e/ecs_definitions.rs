@@ -28,7 +28,7 @@ type Variables = BTreeMap<String, String>;
 #[ignore = "needs root: `make test-extended`"]
 async fn behind_a_load_balancer_with_a_log() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
-    let ctl = |arguments: &[&str]| said(&cluster, arguments);
+    let ctl = |arguments: &[&str]| ctl_output(&cluster, arguments);
     let port = free_port()?;
     ctl(&["load-balancer", "create", "poc"])?;
     ctl(&["target-group", "create", "poc"])?;
@@ -77,7 +77,7 @@ fn file(cluster: &Cluster, name: &str, content: &[u8]) -> anyhow::Result<String>
     Ok(path.display().to_string())
 }
 
-fn said(cluster: &Cluster, arguments: &[&str]) -> anyhow::Result<String> {
+fn ctl_output(cluster: &Cluster, arguments: &[&str]) -> anyhow::Result<String> {
     let output = cluster.ctl(arguments)?;
     let errors = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "ctl {arguments:?}: {errors}");

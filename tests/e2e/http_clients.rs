@@ -21,7 +21,7 @@ const PYTHON_UPLOAD: &str = "import http.client, ssl, sys\n\
     print(where.getresponse().status)\n";
 
 /// Runs a program and returns its stdout and stderr, ignoring the exit code.
-async fn said(program: &str, arguments: &[&str]) -> anyhow::Result<String> {
+async fn program_output(program: &str, arguments: &[&str]) -> anyhow::Result<String> {
     let mut command = Command::new(program);
     command.args(arguments).kill_on_drop(true);
     let output = within(command.output()).await;
@@ -72,12 +72,12 @@ async fn an_answer_before_the_end_of_an_upload_is_not_lost() -> anyhow::Result<(
         ("--http2", &https),
     ] {
         let arguments = [&common[..], &[version, url]].concat();
-        let said = said("curl", &arguments).await?;
-        ensure!(said == "too much 413", "curl {version} {url}: {said}");
+        let output = program_output("curl", &arguments).await?;
+        ensure!(output == "too much 413", "curl {version} {url}: {output}");
     }
     let (port, length) = (secure.to_string(), UPLOAD.to_string());
-    let said = said("/usr/bin/python3", &["-c", PYTHON_UPLOAD, &port, &length]).await?;
-    ensure!(said == "413\n", "Python: {said}");
+    let output = program_output("/usr/bin/python3", &["-c", PYTHON_UPLOAD, &port, &length]).await?;
+    ensure!(output == "413\n", "Python: {output}");
     Ok(())
 }
 
@@ -98,8 +98,8 @@ async fn a_client_without_a_common_cipher_gets_a_tls_alert() -> anyhow::Result<(
         "RSA+SHA256",
     ];
     let arguments = [&["s_client", "-connect", &to][..], &only_rsa].concat();
-    let said = said("openssl", &arguments).await?;
-    ensure!(said.contains("alert handshake failure"), "{said}");
+    let output = program_output("openssl", &arguments).await?;
+    ensure!(output.contains("alert handshake failure"), "{output}");
     Ok(())
 }
 

@@ -228,15 +228,15 @@ fn write_files(cluster: &Cluster) -> anyhow::Result<()> {
 fn check(cluster: &Cluster, (line, code, names): &Case) -> anyhow::Result<()> {
     let arguments: Vec<&str> = line.split(' ').collect();
     let output = cluster.ctl(&arguments)?;
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
     ensure!(
         output.status.code() == Some(*code),
-        "{} instead of exit code {code}: {said}",
+        "{} instead of exit code {code}: {stderr}",
         output.status
     );
     ensure!(
-        said.to_lowercase().contains(&names.to_lowercase()),
-        "the error does not name {names}: {said}"
+        stderr.to_lowercase().contains(&names.to_lowercase()),
+        "the error does not name {names}: {stderr}"
     );
     ensure!(output.stdout.is_empty(), "an error is no output");
     Ok(())

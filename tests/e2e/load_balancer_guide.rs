@@ -42,11 +42,11 @@ async fn carry_out(cluster: &Cluster, folder: &Path, example: &Example) -> anyho
     let compare = |printed: &str| {
         let lines = printed.lines().filter(|line| !line.is_empty());
         let lines: Vec<&str> = lines.collect();
-        let told = &example.printed;
-        let told: Vec<&String> = told.iter().filter(|line| !line.is_empty()).collect();
-        let same = lines.len() >= told.len();
-        let mut pairs = told.iter().zip(&lines);
-        let same = same && pairs.all(|(told, line)| matches_expected_line(told, line));
+        let expected = &example.printed;
+        let expected: Vec<&String> = expected.iter().filter(|line| !line.is_empty()).collect();
+        let same = lines.len() >= expected.len();
+        let mut pairs = expected.iter().zip(&lines);
+        let same = same && pairs.all(|(expected, line)| matches_expected_line(expected, line));
         ensure!(same, "`{}` printed:\n{printed}", example.command);
         Ok(())
     };
@@ -72,8 +72,8 @@ async fn carry_out(cluster: &Cluster, folder: &Path, example: &Example) -> anyho
 /// Replaces the guide's ports, which may be in use on this machine, with free ones.
 fn on_free_ports(guide: &str) -> anyhow::Result<String> {
     let mut changed = guide.to_owned();
-    for (number, told) in PORTS.iter().enumerate() {
-        changed = changed.replace(told, &mark(number));
+    for (number, documented_port) in PORTS.iter().enumerate() {
+        changed = changed.replace(documented_port, &mark(number));
     }
     for number in 0..PORTS.len() {
         changed = changed.replace(&mark(number), &free_port()?.to_string());

@@ -184,12 +184,12 @@ async fn a_taken_port_is_refused_and_status_says_which_one_was_taken_later() -> 
         let mut status: Value = serde_json::from_slice(&output.stdout)?;
         anyhow::Ok(status["loadBalancers"][0].take())
     };
-    let told = format!("port {taken} is not open");
-    eventually(DEADLINE, &told, async || {
+    let warning = format!("port {taken} is not open");
+    eventually(DEADLINE, &warning, async || {
         let trouble = node()?["trouble"].take();
         Ok(trouble
             .as_str()
-            .is_some_and(|it| it.contains(&told))
+            .is_some_and(|it| it.contains(&warning))
             .then_some(()))
     })
     .await?;

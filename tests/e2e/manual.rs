@@ -45,10 +45,10 @@ pub(crate) fn files(guide: &str) -> impl Iterator<Item = (&str, &str)> {
 }
 
 /// Returns whether a line matches the expected one. Column widths are ignored.
-pub(crate) fn matches_expected_line(told: &str, line: &str) -> bool {
+pub(crate) fn matches_expected_line(pattern: &str, line: &str) -> bool {
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let (told, mut rest) = (words(told), words(line));
-    let mut parts = told.split(ANYTHING);
+    let (pattern, mut rest) = (words(pattern), words(line));
+    let mut parts = pattern.split(ANYTHING);
     let first = parts.next().unwrap_or_default().trim_end().to_owned();
     if !rest.starts_with(&first) {
         return false;
@@ -83,10 +83,10 @@ pub(crate) fn run(cluster: &Cluster, folder: &Path, command: &str) -> anyhow::Re
             format!("unix:{}", cluster.socket().display()),
         )
         .output()?;
-    let said = String::from_utf8_lossy(&output.stderr);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     ensure!(
         output.status.success(),
-        "`{command}` ended with {}: {said}",
+        "`{command}` ended with {}: {stderr}",
         output.status
     );
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
@@ -98,7 +98,7 @@ mod tests {
 
     #[test]
     fn anything_stands_for_anything_and_the_rest_for_itself() {
-        for (told, line, same) in [
+        for (pattern, line, same) in [
             ("v1 …", "v1 a1b2", true),
             ("v1 …", "v2 a1b2", false),
             ("a=…; Path=/", "a=1; Max-Age=2; Path=/", true),
@@ -106,7 +106,11 @@ mod tests {
             ("web   /health  …  x", "web  /health  30s  x", true),
             ("open", "opened", false),
         ] {
-            assert_eq!(matches_expected_line(told, line), same, "{told} on {line}");
+            assert_eq!(
+                matches_expected_line(pattern, line),
+                same,
+                "{pattern} on {line}"
+            );
         }
     }
 }

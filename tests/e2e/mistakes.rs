@@ -126,14 +126,14 @@ async fn errors_include_a_next_step() -> anyhow::Result<()> {
         "{}",
         String::from_utf8_lossy(&output.stderr)
     );
-    let mut said = String::new();
+    let mut transcript = String::new();
     for line in MISTAKES.lines() {
         let output = cluster.ctl(&line.split(' ').collect::<Vec<_>>())?;
         ensure!(!output.status.success(), "`ctl {line}` is no mistake");
         let error = String::from_utf8_lossy(&output.stderr);
-        writeln!(said, "$ ctl {line}\n{}\n", error.trim_end())?;
+        writeln!(transcript, "$ ctl {line}\n{}\n", error.trim_end())?;
     }
-    expect_file!["mistakes.txt"].assert_eq(&said);
+    expect_file!["mistakes.txt"].assert_eq(&transcript);
 
     ensure!(
         cluster

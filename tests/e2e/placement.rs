@@ -79,19 +79,19 @@ async fn tasks_go_where_they_belong() -> anyhow::Result<()> {
     story.ctl(&format!("instance drain {second}"), "DRAINING")?;
     story.runs("guard", [1, 0]).await?;
     story.runs("web", [2, 0]).await?;
-    let mut asked_to_stop = Vec::new();
+    let mut stop_times = Vec::new();
     for service in stops {
         let stopped = story.client.tasks(service, "STOPPED").await?;
         let there = stopped
             .iter()
             .find(|task| task.container_instance_arn().ends_with(&second));
-        asked_to_stop.push(
+        stop_times.push(
             there
                 .context("the plan has stopped a task there")?
                 .stopping_at(),
         );
     }
-    ensure!(asked_to_stop.is_sorted(), "{asked_to_stop:?}");
+    ensure!(stop_times.is_sorted(), "{stop_times:?}");
 
     let guard = story.client.tasks("guard", "RUNNING").await?;
     story.ctl(&format!("task stop {}", guard[0].task_arn()), "")?;
@@ -139,16 +139,16 @@ impl Story {
         } else {
             ""
         };
-        let said = self
+        let output = self
             .hosts
             .host(0)
             .ctl(&line.split(' ').collect::<Vec<_>>(), input)?;
-        println!("$ ctl {line}\n{said}");
+        println!("$ ctl {line}\n{output}");
         ensure!(
-            said.contains(expected),
+            output.contains(expected),
             "ctl {line} does not say `{expected}`"
         );
-        Ok(said)
+        Ok(output)
     }
 
     fn refused(&mut self, line: &str, expected: &str) -> anyhow::Result<()> {

@@ -42,18 +42,18 @@ services:
 /// Runs `ctl` and returns its exit code and combined output.
 fn ctl(cluster: &Cluster, line: &str) -> anyhow::Result<(Option<i32>, String)> {
     let output = cluster.ctl(&line.split(' ').collect::<Vec<_>>())?;
-    let said =
+    let streams =
         [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
-    Ok((output.status.code(), said.concat()))
+    Ok((output.status.code(), streams.concat()))
 }
 
 fn applied(cluster: &Cluster, line: &str, expected: &[&str]) -> anyhow::Result<()> {
-    let (code, said) = ctl(cluster, line)?;
-    ensure!(code == Some(0), "ctl {line}: {said}");
+    let (code, output) = ctl(cluster, line)?;
+    ensure!(code == Some(0), "ctl {line}: {output}");
     for part in expected {
         ensure!(
-            said.contains(part),
-            "ctl {line} does not say `{part}`: {said}"
+            output.contains(part),
+            "ctl {line} does not say `{part}`: {output}"
         );
     }
     Ok(())
@@ -95,8 +95,8 @@ async fn files_are_applied() -> anyhow::Result<()> {
         "",
     );
     fs::write(&file, without.replace("sample:v1", "sample:v2"))?;
-    let (code, said) = ctl(&cluster, &format!("{apply} --prune"))?;
-    ensure!(code == Some(1) && said.contains("--yes"), "{said}");
+    let (code, output) = ctl(&cluster, &format!("{apply} --prune"))?;
+    ensure!(code == Some(1) && output.contains("--yes"), "{output}");
     let changes = [
         "containerDefinitions.web.image: sample:v1 → sample:v2",
         "taskDefinition: web:1 → web:2",
@@ -123,10 +123,10 @@ async fn files_are_applied() -> anyhow::Result<()> {
 
     let run = "task run --task-definition web --wait --env AT_START=/exit?code=";
     for expected in [0, 3] {
-        let (code, said) = ctl(&cluster, &format!("{run}{expected}"))?;
+        let (code, output) = ctl(&cluster, &format!("{run}{expected}"))?;
         ensure!(
             code == Some(expected),
-            "{code:?} instead of {expected}: {said}"
+            "{code:?} instead of {expected}: {output}"
         );
     }
     cluster.finish().await

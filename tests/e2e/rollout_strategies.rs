@@ -42,14 +42,14 @@ impl Shop {
     /// Runs `ctl`, checks that it exits with `code`, and returns its output.
     fn ctl(&self, code: i32, line: &str) -> anyhow::Result<String> {
         let output = self.cluster.ctl(&line.split(' ').collect::<Vec<_>>())?;
-        let said = String::from_utf8([output.stdout, output.stderr].concat())?;
-        println!("$ ctl {line}\n{said}");
+        let transcript = String::from_utf8([output.stdout, output.stderr].concat())?;
+        println!("$ ctl {line}\n{transcript}");
         ensure!(
             output.status.code() == Some(code),
             "ctl {line}: {}",
             output.status
         );
-        Ok(said)
+        Ok(transcript)
     }
 
     /// Deploys a revision under load. Returns `ctl`'s output and the load report.
@@ -68,7 +68,7 @@ impl Shop {
         load.wait_for_answers(if code == 0 { 100 } else { 1000 })
             .await?;
         let began = Instant::now();
-        let said = self.ctl(
+        let transcript = self.ctl(
             code,
             &format!("service update web --task-definition {revision} {flags}"),
         )?;
@@ -92,7 +92,7 @@ impl Shop {
             code == 0 || took < Duration::from_secs(30),
             "the rollback took {took:?}"
         );
-        Ok((said, report))
+        Ok((transcript, report))
     }
 }
 
@@ -108,14 +108,14 @@ async fn a_good_revision_loses_no_request_and_a_failing_canary_goes_back() -> an
         ("--canary 10%:1s", "new 10.0 %, old 90.0 %"),
         ("--linear 40%:1s", "new 80.0 %, old 20.0 %"),
     ] {
-        let (said, report) = shop.deploy(GOOD, flags, 0).await?;
+        let (transcript, report) = shop.deploy(GOOD, flags, 0).await?;
         assert_eq!(report.failed, 0, "{report}");
-        assert!(said.contains(shown) && said.contains("verdict  not worse"));
+        assert!(transcript.contains(shown) && transcript.contains("verdict  not worse"));
     }
     // Run twice, because the tasks kept by a rollback are the baseline for the next canary.
     for _ in 0..2 {
-        let (said, report) = shop.deploy(FAILING, "--canary 20%:1m", ROLLED_BACK).await?;
-        assert!(said.contains("verdict  more errors"));
+        let (transcript, report) = shop.deploy(FAILING, "--canary 20%:1m", ROLLED_BACK).await?;
+        assert!(transcript.contains("verdict  more errors"));
         assert!(report.failed <= report.requests / 5 / 20, "{report}");
     }
 
@@ -182,14 +182,14 @@ async fn every_strategy_undoes_a_revision_that_fails_or_is_slow() -> anyhow::Res
         ("--strategy blue-green --when-worse rollback", 100),
         ("--strategy rolling --when-worse rollback", 100),
     ] {
-        let (said, report) = shop.deploy(FAILING, flags, ROLLED_BACK).await?;
-        assert!(said.contains("verdict  more errors"));
+        let (transcript, report) = shop.deploy(FAILING, flags, ROLLED_BACK).await?;
+        assert!(transcript.contains("verdict  more errors"));
         assert!(
             report.failed <= report.requests * percent / 100 / 20,
             "{report}"
         );
-        let (said, report) = shop.deploy(SLOW, flags, ROLLED_BACK).await?;
-        assert!(said.contains("verdict  slower"));
+        let (transcript, report) = shop.deploy(SLOW, flags, ROLLED_BACK).await?;
+        assert!(transcript.contains("verdict  slower"));
         assert_eq!(report.failed, 0, "{report}");
     }
     shop.cluster.finish().await

@@ -37,9 +37,9 @@ async fn says(cluster: &Cluster, line: &str, text: &str) -> anyhow::Result<()> {
         DEADLINE,
         &format!("`{text}` from `ctl {line}`"),
         async || {
-            let said = ctl(cluster, line)?;
-            ensure!(said.contains(text), "{said}");
-            println!("$ ctl {line}\n{said}");
+            let output = ctl(cluster, line)?;
+            ensure!(output.contains(text), "{output}");
+            println!("$ ctl {line}\n{output}");
             Ok(Some(()))
         },
     )

@@ -90,8 +90,8 @@ async fn volumes_persist_until_they_are_deleted() -> anyhow::Result<()> {
         let mut arguments = vec!["volume", command, "data"];
         arguments.extend((command != "delete").then(|| path(&file)).transpose()?);
         let refused = cluster.ctl(&arguments)?;
-        let said = String::from_utf8_lossy(&refused.stderr);
-        ensure!(said.contains("Volume data is in use by task"), "{said}");
+        let stderr = String::from_utf8_lossy(&refused.stderr);
+        ensure!(stderr.contains("Volume data is in use by task"), "{stderr}");
     }
     ctl(&cluster, &["service", "delete", WEB, "--force"])?;
     eventually(DEADLINE, "the end of the volume", async || {
@@ -155,9 +155,9 @@ async fn a_backup_is_restored_completely_or_not_at_all() -> anyhow::Result<()> {
     std::fs::write(&cut, &archive[..512])?;
     eventually(DEADLINE, "the end of the task", async || {
         let refused = cluster.ctl(&["volume", "restore", "data", path(&cut)?])?;
-        let said = String::from_utf8_lossy(&refused.stderr);
+        let stderr = String::from_utf8_lossy(&refused.stderr);
         ensure!(!refused.status.success(), "half an archive became a volume");
-        Ok(said.contains("a part is missing").then_some(()))
+        Ok(stderr.contains("a part is missing").then_some(()))
     })
     .await?;
     ensure!(std::fs::read_to_string(old.join("starts"))? == "changed");
@@ -203,7 +203,7 @@ async fn one_after_the_other(cluster: &Cluster) -> anyhow::Result<()> {
 
 fn ctl(cluster: &Cluster, arguments: &[&str]) -> anyhow::Result<String> {
     let output = cluster.ctl(arguments)?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{arguments:?}: {said}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{arguments:?}: {stderr}");
     Ok(String::from_utf8(output.stdout)?)
 }

@@ -66,20 +66,20 @@ async fn a_rollout_that_cannot_succeed_ends_and_the_old_revision_serves_on() -> 
     let rolls = |more: &[&str]| {
         let update = ["service", "update", WEB, "--task-definition", &bad];
         let output = cluster.ctl(&[&update, more].concat())?;
-        let said =
+        let streams =
             [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
-        anyhow::Ok((output.status.code(), said.concat()))
+        anyhow::Ok((output.status.code(), streams.concat()))
     };
     let why = "Essential container in task exited (web: exit code 3)";
 
-    let (code, said) = rolls(&["--progress-timeout", "5s"])?;
-    assert_eq!(code, Some(4), "{said}");
+    let (code, output) = rolls(&["--progress-timeout", "5s"])?;
+    assert_eq!(code, Some(4), "{output}");
     assert_eq!(
-        said.matches(&format!("a task failed: {why}")).count(),
+        output.matches(&format!("a task failed: {why}")).count(),
         1,
-        "{said}"
+        "{output}"
     );
-    assert!(said.contains("no progress within 5s"), "{said}");
+    assert!(output.contains("no progress within 5s"), "{output}");
 
     let old = running(client, &web.revision).await?;
     assert_eq!(old.len(), 2);
@@ -100,10 +100,13 @@ async fn a_rollout_that_cannot_succeed_ends_and_the_old_revision_serves_on() -> 
             .starts_with("v1 ")
     );
 
-    let (code, said) = rolls(&["--force-new-deployment", "--circuit-breaker", "rollback"])?;
-    assert_eq!(code, Some(5), "{said}");
-    assert!(said.contains("tasks failed to start"), "{said}");
-    assert!(said.contains("the service continues with web:1"), "{said}");
+    let (code, output) = rolls(&["--force-new-deployment", "--circuit-breaker", "rollback"])?;
+    assert_eq!(code, Some(5), "{output}");
+    assert!(output.contains("tasks failed to start"), "{output}");
+    assert!(
+        output.contains("the service continues with web:1"),
+        "{output}"
+    );
     client.wait_for_rollout(WEB, &web.revision).await?;
     cluster.finish().await
 }

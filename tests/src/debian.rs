@@ -48,8 +48,8 @@ pub fn archive(name: &str) -> anyhow::Result<PathBuf> {
     }
     let made = Command::new(&script).arg(&archive).output();
     let made = made.with_context(|| format!("cannot run {}", script.display()))?;
-    let said = String::from_utf8_lossy(&made.stderr);
-    ensure!(made.status.success(), "{}: {said}", script.display());
+    let stderr = String::from_utf8_lossy(&made.stderr);
+    ensure!(made.status.success(), "{}: {stderr}", script.display());
     Ok(archive)
 }
 

@@ -325,7 +325,7 @@ impl<R: Runtime> Engine<R> {
 fn pull<R: Runtime>(
     runtime: Arc<R>,
     task: &Task,
-    asked: Instant,
+    requested_at: Instant,
     roles: Option<&RolePrefetch>,
 ) -> Effect {
     let role = OptionFuture::from(roles.and_then(|roles| roles.for_task(task)));
@@ -336,7 +336,7 @@ fn pull<R: Runtime>(
     Box::pin(async move {
         let pulls = containers
             .iter()
-            .map(|(id, definition)| runtime.pull(id, definition, asked));
+            .map(|(id, definition)| runtime.pull(id, definition, requested_at));
         Outcome::Pulled(join(join_all(pulls), role).await.0)
     })
 }

@@ -20,10 +20,10 @@ pub(super) struct PublishedNames {
 impl<R: Runtime> Engine<R> {
     pub(super) fn update_hosts_files(&mut self) {
         let names = Names::from_tasks(&self.tasks);
-        if names != self.told.names {
-            self.told.containers.clear();
+        if names != self.published_names.names {
+            self.published_names.containers.clear();
         }
-        let mut told = BTreeSet::new();
+        let mut current = BTreeSet::new();
         for (id, task) in &self.tasks {
             let containers = task.containers.iter().enumerate();
             for (index, container) in
@@ -31,7 +31,7 @@ impl<R: Runtime> Engine<R> {
             {
                 let lines = || names.lines(task, container);
                 let container = task.container_id(index);
-                if !self.told.containers.contains(&container) {
+                if !self.published_names.containers.contains(&container) {
                     let hosts = self.records.container(id, index).join("hosts");
                     if let Err(error) = names::write(&hosts, &lines()) {
                         // Retried on the next pass.
@@ -39,12 +39,12 @@ impl<R: Runtime> Engine<R> {
                         continue;
                     }
                 }
-                told.insert(container);
+                current.insert(container);
             }
         }
-        self.told = PublishedNames {
+        self.published_names = PublishedNames {
             names,
-            containers: told,
+            containers: current,
         };
     }
 }

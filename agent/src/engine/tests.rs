@@ -158,11 +158,11 @@ async fn a_container_that_ignores_the_signal_is_killed_after_its_time() {
     bench.fake.behave("deaf", deaf);
     bench.desire(vec![desired("a1", &["deaf"])]);
     bench.status("RUNNING").await;
-    let asked = Instant::now();
+    let requested_at = Instant::now();
     bench.desire(vec![stopped(desired("a1", &["deaf"]))]);
     let task = bench.status("STOPPED").await;
     assert_eq!(task.containers[0].exit_code, Some(137));
-    assert!(asked.elapsed() >= Duration::from_secs(30));
+    assert!(requested_at.elapsed() >= Duration::from_secs(30));
 }
 
 #[tokio::test(start_paused = true)]
@@ -197,12 +197,12 @@ async fn a_host_that_is_shut_down_stops_its_tasks_first_and_takes_no_more() {
     bench.fake.behave("deaf", deaf);
     bench.desire(vec![desired("a1", &["deaf"])]);
     bench.status("RUNNING").await;
-    let asked = Instant::now();
+    let requested_at = Instant::now();
     bench.ending.leaving.cancel();
     bench.status("STOPPING").await;
     bench.desire(vec![desired("a1", &["deaf"]), desired("b2", &["web"])]);
     bench.engine.await.unwrap();
-    assert!(asked.elapsed() >= Duration::from_secs(30));
+    assert!(requested_at.elapsed() >= Duration::from_secs(30));
     assert_eq!(bench.fake.launches(), 1);
     let report = bench.report.borrow();
     let reasons = report.tasks.iter().map(|task| &*task.stopped_reason);

@@ -66,7 +66,7 @@ struct Watched<'a> {
 
 impl Watched<'_> {
     async fn look(&mut self) {
-        let asked = async {
+        let query = async {
             match self.source {
                 TerminationNotice::File(path) => read(path).await,
                 TerminationNotice::Command(program) => run(program).await,
@@ -74,7 +74,7 @@ impl Watched<'_> {
                 TerminationNotice::Rebalance(address) => ec2::rebalance(Metadata(*address)).await,
             }
         };
-        match timeout(DEADLINE, asked)
+        match timeout(DEADLINE, query)
             .await
             .unwrap_or_else(|elapsed| Err(elapsed.into()))
         {

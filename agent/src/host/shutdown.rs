@@ -17,7 +17,7 @@ const DEADLINE: Duration = Duration::from_secs(5);
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ShutdownSignals {
     /// A stop was requested, so no new work is started.
-    pub(crate) asked: CancellationToken,
+    pub(crate) requested: CancellationToken,
     /// The host is being shut down: the tasks are stopped first.
     pub(crate) leaving: CancellationToken,
     /// The agent must exit now.
@@ -28,7 +28,7 @@ impl ShutdownSignals {
     /// Waits for a stop request, then cancels `leaving` if the host is shutting down, or `now` otherwise.
     pub(crate) async fn decide(self) {
         tokio::select! {
-            () = self.asked.cancelled() => {}
+            () = self.requested.cancelled() => {}
             () = self.now.cancelled() => return,
         }
         if is_under_way().await {
@@ -42,13 +42,13 @@ impl ShutdownSignals {
 
 /// Returns whether the host is shutting down. Always `false` without systemd, so containers are left running.
 async fn is_under_way() -> bool {
-    let asked = Command::new("systemctl")
+    let query = Command::new("systemctl")
         .arg("is-system-running")
         .stdin(Stdio::null())
         .stderr(Stdio::null())
         .kill_on_drop(true)
         .output();
-    match timeout(DEADLINE, asked).await {
+    match timeout(DEADLINE, query).await {
         Ok(Ok(answer)) => answer.stdout.starts_with(b"stopping"),
         Ok(Err(_)) | Err(_) => false,
     }

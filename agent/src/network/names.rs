@@ -83,9 +83,9 @@ impl Names {
         let hidden = |name: &String| own.clone().any(|(other, _)| other == name);
         let others = names.everywhere.iter().filter(|(name, _)| !hidden(name));
         // Names in the container definition override both.
-        let said = said(container);
+        let declared = declared_names(container);
         let all = own.clone().chain(others);
-        let all = all.filter(|(name, _)| !said.contains(name.as_str()));
+        let all = all.filter(|(name, _)| !declared.contains(name.as_str()));
         let lines = all.flat_map(|(name, addresses)| {
             let addresses = addresses.iter();
             addresses.map(move |address| format!("{address}\t{name}\n"))
@@ -95,7 +95,7 @@ impl Names {
 }
 
 /// Returns the host names set by the container definition.
-fn said(container: &Container) -> BTreeSet<&str> {
+fn declared_names(container: &Container) -> BTreeSet<&str> {
     let definition = &container.definition;
     let hosts = definition.extra_hosts.iter();
     let hosts = hosts.filter_map(|entry| entry.hostname.as_deref());

@@ -285,7 +285,7 @@ impl Runtime for Containerd {
         &self,
         id: &ContainerId,
         definition: &ContainerDefinition,
-        asked: Instant,
+        requested_at: Instant,
     ) -> Result<Image, RuntimeError> {
         let image = definition.image.as_deref().unwrap_or_default();
         let login = self.secrets.login(id);
@@ -295,7 +295,7 @@ impl Runtime for Containerd {
         let pulled = async {
             let ready = self
                 .images
-                .pull(image, login.as_ref(), asked.into())
+                .pull(image, login.as_ref(), requested_at.into())
                 .await?;
             Box::pin(self.check_platform(&ready, definition))
                 .await

@@ -56,13 +56,17 @@ pub(crate) struct Streams {
 
 impl Streams {
     /// Serves streams until `stop` is cancelled, then waits for their commands to end.
-    pub(crate) async fn run(self, mut asked: mpsc::Receiver<OpenStream>, stop: &CancellationToken) {
+    pub(crate) async fn run(
+        self,
+        mut requests: mpsc::Receiver<OpenStream>,
+        stop: &CancellationToken,
+    ) {
         let (streams, open) = (Arc::new(self), TaskTracker::new());
         let room = Arc::new(Semaphore::new(MAX_STREAMS));
         loop {
             let request = tokio::select! {
                 () = stop.cancelled() => break,
-                request = asked.recv() => match request {
+                request = requests.recv() => match request {
                     Some(request) => request,
                     None => break,
                 },

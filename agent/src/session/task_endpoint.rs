@@ -72,12 +72,12 @@ impl TaskEndpoint {
     pub(crate) async fn run(self, gateway: Ipv4Addr) {
         let endpoint = Arc::new(self);
         let places = Arc::new(Semaphore::new(MAX_CONNECTIONS));
-        let mut told = false;
+        let mut has_warned = false;
         loop {
             let listener = match listen(gateway) {
                 Ok(listener) => listener,
                 Err(error) => {
-                    if !std::mem::replace(&mut told, true) {
+                    if !std::mem::replace(&mut has_warned, true) {
                         let error = with_causes(&error);
                         warn!(%gateway, port = TASK_ENDPOINT_PORT, error, "cannot serve the task metadata endpoint yet; trying again");
                     }

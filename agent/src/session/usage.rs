@@ -46,13 +46,13 @@ pub(crate) async fn answer(
     runtime: Arc<Containerd>,
     config: &Config,
     report: watch::Receiver<TaskReport>,
-    mut asked: mpsc::Receiver<PendingUsageRequest>,
+    mut requests: mpsc::Receiver<PendingUsageRequest>,
     stop: &CancellationToken,
 ) {
     loop {
         let next = tokio::select! {
             () = stop.cancelled() => return,
-            next = asked.recv() => next,
+            next = requests.recv() => next,
         };
         let Some(PendingUsageRequest {
             request,

@@ -34,9 +34,9 @@ async fn a_check_may_print_and_a_failed_one_reports_its_output() {
     };
     assert_eq!(health(1, "HEALTHY").await, None);
     let both = health(2, "UNHEALTHY").await.unwrap();
-    let said = |text: &str| both.lines().any(|line| line.ends_with(text));
+    let has_line = |text: &str| both.lines().any(|line| line.ends_with(text));
     assert!(both.starts_with("exit code 3: "), "{both}");
-    assert!(said("to one") && said("to the other"), "{both}");
+    assert!(has_line("to one") && has_line("to the other"), "{both}");
 
     let hung = health(3, "UNHEALTHY").await;
     assert_eq!(hung.as_deref(), Some("not finished after 1 s: begun"));

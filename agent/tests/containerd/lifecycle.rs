@@ -55,9 +55,9 @@ async fn a_second_agent_with_the_same_name_touches_nothing() {
         ..instance.config.clone()
     };
     let agent = instance.agent_in(&second.data_dir).output().unwrap();
-    let said = String::from_utf8_lossy(&agent.stderr);
+    let stderr = String::from_utf8_lossy(&agent.stderr);
     assert!(!agent.status.success());
-    assert!(said.contains("belongs to the agent in"), "{said}");
+    assert!(stderr.contains("belongs to the agent in"), "{stderr}");
     let removal = roadstead_agent::remove(&second).await;
     assert!(
         matches!(removal, Err(AgentError::Name(NameError::Taken { .. }))),

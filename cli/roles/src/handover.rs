@@ -88,7 +88,7 @@ pub(super) enum TakeoverError {
 #[derive(Debug)]
 pub(super) struct Handover {
     handle: Supervisor,
-    asked: Signal,
+    handover_signal: Signal,
     claim: Option<Claim>,
     predecessor: Option<UnixStream>,
     store: Store,
@@ -110,7 +110,7 @@ impl Handover {
         stop: CancellationToken,
     ) -> Result<(Self, Supervised), TakeoverError> {
         let listen = |kind| signal(kind).map_err(TakeoverError::Signal);
-        let asked = listen(SignalKind::user_defined2())?;
+        let handover_signal = listen(SignalKind::user_defined2())?;
         // Reopen the log on these signals, as nginx does and logrotate expects.
         let mut log_moved = [
             listen(SignalKind::hangup())?,
@@ -134,7 +134,7 @@ impl Handover {
         });
         let handover = Self {
             handle,
-            asked,
+            handover_signal,
             claim,
             predecessor,
             store,
@@ -170,7 +170,7 @@ impl Handover {
             tokio::select! {
                 biased;
                 () = self.stop.cancelled() => return Ok(self.claim),
-                _ = self.asked.recv() => {}
+                _ = self.handover_signal.recv() => {}
 
                 Some(progress) = self.handle.changed() => {
                     self.keep_sockets(&progress);
@@ -186,7 +186,7 @@ impl Handover {
                     let departure = Departure {
                         successor,
                         handle: self.handle,
-                        asked: self.asked,
+                        handover_signal: self.handover_signal,
                         ended: [
                             signal(SignalKind::terminate()).map_err(TakeoverError::Signal)?,
                             signal(SignalKind::interrupt()).map_err(TakeoverError::Signal)?,
@@ -215,16 +215,16 @@ impl Handover {
             // The load balancer has already reported the error.
             return Ok(());
         }
-        let told = async {
+        let response = async {
             link.write_all(&READY).await?;
             link.read_u8().await
         };
-        let told = tokio::select! {
+        let response = tokio::select! {
             // Exiting closes the link, which tells the predecessor to keep serving.
             () = self.stop.cancelled() => return Ok(()),
-            told = told => told,
+            response = response => response,
         };
-        match told {
+        match response {
             Ok(GO) => {}
             Ok(other) => {
                 let error = io::Error::other(format!("it says {other}"));

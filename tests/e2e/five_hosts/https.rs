@@ -22,8 +22,8 @@ fn ask(authority: &Path, address: Ipv4Addr, port: u16) -> anyhow::Result<String>
         .args(["--resolve", &format!("{NAME}:{port}:{address}")])
         .arg(format!("https://{NAME}:{port}/"))
         .output()?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "curl: {said}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "curl: {stderr}");
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
@@ -165,10 +165,10 @@ async fn a_certificate_serves_on_every_load_balancer_and_is_replaced_without_the
     let refused = hosts
         .host(follower)
         .ctl(&["certificate", "delete", NAME], "");
-    let said = refused
+    let message = refused
         .err()
         .map(|error| error.to_string())
         .unwrap_or_default();
-    ensure!(said.contains("in use"), "{said}");
+    ensure!(message.contains("in use"), "{message}");
     hosts.finish().await
 }

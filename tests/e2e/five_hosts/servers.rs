@@ -36,8 +36,8 @@ async fn a_server_that_is_cut_off_refuses_and_catches_up() -> anyhow::Result<()>
         let name = format!("written-without-{cut_off}-{}", refused.len());
         write(&client, &name).await?;
         let refused = hosts.host(cut_off).ctl(refused, "");
-        let said = refused.expect_err("a minority decides nothing").to_string();
-        assert!(said.contains("quorum"), "{said}");
+        let message = refused.expect_err("a minority decides nothing").to_string();
+        assert!(message.contains("quorum"), "{message}");
         let status = hosts[(cut_off + 1) % 3].ctl(&["status"], "")?;
         assert!(
             status.contains(&format!("\n  server {} is down", cut_off + 1)),
@@ -241,9 +241,9 @@ async fn a_server_whose_disk_is_full_steps_aside_and_comes_back() -> anyhow::Res
         hosts.host(full).fill_disk()?;
         eventually(DEADLINE, "its own word", async || {
             let refused = hosts.host(full).ctl(&["cluster", "list"], "");
-            let said = refused.err().map(|error| format!("{error:#}"));
-            Ok(said
-                .filter(|said| said.contains("disk is full"))
+            let message = refused.err().map(|error| format!("{error:#}"));
+            Ok(message
+                .filter(|message| message.contains("disk is full"))
                 .map(|_| ()))
         })
         .await?;

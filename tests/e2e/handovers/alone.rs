@@ -82,8 +82,8 @@ impl Alone {
     pub(crate) async fn wait_for_log(&self, text: &str, times: usize) -> anyhow::Result<()> {
         let log = self.balancer.log();
         eventually(DEADLINE, text, async || {
-            let said = fs::read_to_string(log)?.matches(text).count();
-            Ok((said >= times).then_some(()))
+            let occurrences = fs::read_to_string(log)?.matches(text).count();
+            Ok((occurrences >= times).then_some(()))
         })
         .await
     }

@@ -43,8 +43,8 @@ impl LongLivedStreams {
     /// Starts a load balancer with these settings, and opens one stream of each kind.
     pub(crate) async fn start(name: &str, settings: &str) -> anyhow::Result<(Alone, Self)> {
         let (http, tcp) = (free_port()?, free_port()?);
-        let (words, said) = watch::channel(0);
-        let told = serve(move |stream| tell(stream, said.clone())).await?;
+        let (words, receiver) = watch::channel(0);
+        let streaming_target = serve(move |stream| tell(stream, receiver.clone())).await?;
         let (chat, echo) = (serve(chat).await?, serve(echo).await?);
         let table = format!(
             r#"health_check = false
@@ -68,8 +68,8 @@ forward = "connections"
 "#
         );
         let groups = [
-            ("answers", told, ""),
-            ("calls", told, "protocol_version = \"GRPC\"\n"),
+            ("answers", streaming_target, ""),
+            ("calls", streaming_target, "protocol_version = \"GRPC\"\n"),
             ("chat", chat, ""),
             ("connections", echo, "protocol = \"TCP\"\n"),
         ];
@@ -113,9 +113,9 @@ forward = "connections"
                 );
             }
             self.chat.send(Message::binary(vec![word])).await?;
-            let said = self.chat.next().await.context("end of the WebSocket")??;
+            let frame = self.chat.next().await.context("end of the WebSocket")??;
             ensure!(
-                said.into_data() == vec![word],
+                frame.into_data() == vec![word],
                 "the WebSocket has another word"
             );
             self.connection.write_u8(word).await?;
@@ -216,7 +216,7 @@ async fn serve<F: Future<Output = anyhow::Result<()>> + Send + 'static>(
 /// Responds to each HTTP/1.1 or HTTP/2 request by streaming all later values of `words`.
 async fn tell(stream: TcpStream, words: watch::Receiver<u8>) -> anyhow::Result<()> {
     let service = service_fn(move |_request| {
-        let response = told(words.clone());
+        let response = streaming_response(words.clone());
         async move { Ok::<_, Infallible>(response) }
     });
     let builder = auto::Builder::new(TokioExecutor::new());
@@ -224,14 +224,14 @@ async fn tell(stream: TcpStream, words: watch::Receiver<u8>) -> anyhow::Result<(
     served.await.map_err(anyhow::Error::from_boxed)
 }
 
-fn told(words: watch::Receiver<u8>) -> Response<BoxBody<Bytes, Infallible>> {
-    let said = stream::unfold(words, async |mut words| {
+fn streaming_response(words: watch::Receiver<u8>) -> Response<BoxBody<Bytes, Infallible>> {
+    let messages = stream::unfold(words, async |mut words| {
         words.changed().await.ok()?;
         let word = *words.borrow_and_update();
         Some((Frame::data(message(word)), words))
     });
     let status = HeaderMap::from_iter([("grpc-status".parse().expect("it is a name"), 0.into())]);
-    let frames = said.chain(stream::iter([Frame::trailers(status)]));
+    let frames = messages.chain(stream::iter([Frame::trailers(status)]));
     let mut response = Response::new(BodyExt::boxed(StreamBody::new(frames.map(Ok))));
     response.headers_mut().insert(CONTENT_TYPE, GRPC);
     response

@@ -82,8 +82,8 @@ async fn only_the_task_with_a_tunnel_in_the_predecessor_waits_for_its_end() -> a
     client.scale(WEB, 0).await?;
     have_stopped(&client, 1).await?;
     tunnel.send(Message::text("still there?")).await?;
-    let said = tunnel.next().await.context("the tunnel has ended")??;
-    assert_eq!(said.into_text()?, "still there?");
+    let message = tunnel.next().await.context("the tunnel has ended")??;
+    assert_eq!(message.into_text()?, "still there?");
     have_stopped(&client, 1).await?;
     tunnel.close(None).await?;
     drop(tunnel);

@@ -82,7 +82,7 @@ async fn a_drill_proves_that_the_cluster_survives_and_doctor_gives_next_steps() 
     let exchange = || renameat_with(CWD, &data, CWD, &moved, RenameFlags::EXCHANGE);
     exchange()?;
     let socket = hosts[0].data_directory("controlplane").join("server.sock");
-    let told = hosts[0].shell(&format!(
+    let output = hosts[0].shell(&format!(
         "! {} doctor --endpoint unix:{}",
         hosts[0].program.display(),
         socket.display()
@@ -95,7 +95,7 @@ async fn a_drill_proves_that_the_cluster_survives_and_doctor_gives_next_steps() 
         "chain inet own input drops",
         &format!("cannot reach https://{server}"),
     ] {
-        assert!(told.contains(found), "{found}: {told}");
+        assert!(output.contains(found), "{found}: {output}");
     }
     hosts.finish().await
 }

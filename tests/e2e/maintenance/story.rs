@@ -28,7 +28,7 @@ pub(crate) fn json(host: &Host, line: &str) -> anyhow::Result<Value> {
 /// Runs a command that must fail, and returns its error message.
 pub(crate) fn refused(host: &Host, line: &str) -> anyhow::Result<String> {
     match ctl(host, line) {
-        Ok(said) => bail!("`ctl {line}` was not refused: {said}"),
+        Ok(output) => bail!("`ctl {line}` was not refused: {output}"),
         Err(error) => Ok(error.to_string()),
     }
 }
@@ -63,13 +63,13 @@ pub(crate) async fn until_healthy(host: &Host, roles: usize) -> anyhow::Result<V
             host.program.display(),
             socket.display()
         );
-        let told: Value = serde_json::from_str(&host.shell(&line)?)?;
-        let all = told["roles"].as_array().context("no roles")?;
+        let report: Value = serde_json::from_str(&host.shell(&line)?)?;
+        let all = report["roles"].as_array().context("no roles")?;
         let is_well = |role: &Value| role["trouble"].is_null() && role["facts"].is_object();
         anyhow::ensure!(
             all.len() == roles && all.iter().all(is_well),
             "{}",
-            told["findings"]
+            report["findings"]
         );
         Ok(Some(all.clone()))
     })

@@ -65,20 +65,21 @@ async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()>
     );
 
     // The broken binary exits immediately on the first server.
-    let said = refused(&hosts[0], &upgrade(&broken, 5))?;
+    let message = refused(&hosts[0], &upgrade(&broken, 5))?;
     assert!(
-        said.contains("stopped at server") && said.contains("Every role runs its previous binary"),
-        "{said}"
+        message.contains("stopped at server")
+            && message.contains("Every role runs its previous binary"),
+        "{message}"
     );
     // The load balancer fails to store the binary after all servers have been upgraded.
     let obstacle = hosts[0].data_directory("lb").join("program/draft");
     fs::create_dir_all(&obstacle)?;
-    let said = refused(&hosts[0], &upgrade(&new, 30))?;
+    let message = refused(&hosts[0], &upgrade(&new, 30))?;
     assert!(
-        said.contains("stopped at load balancer")
-            && said.contains("refuses: Is a directory")
-            && said.matches("rolling back: server").count() == 3,
-        "{said}"
+        message.contains("stopped at load balancer")
+            && message.contains("refuses: Is a directory")
+            && message.matches("rolling back: server").count() == 3,
+        "{message}"
     );
     assert_eq!(programs(&mut hosts, &ROLES)?, installed);
 
@@ -95,10 +96,10 @@ async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()>
         .end_handover()
         .await?;
     hosts.host(3).role(Role::Agent)?.terminate().await?;
-    let said = refused(&hosts[0], &upgrade(&new, 1))?;
+    let message = refused(&hosts[0], &upgrade(&new, 1))?;
     assert!(
-        said.contains("every role must be healthy first; agent"),
-        "{said}"
+        message.contains("every role must be healthy first; agent"),
+        "{message}"
     );
     // The upgrade waits for the restarting role, and then finds nothing left to do.
     hosts.host(3).role(Role::Agent)?.start_again()?;

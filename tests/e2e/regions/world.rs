@@ -134,8 +134,8 @@ impl World {
 
     pub(crate) async fn sees(&self, lines: &str, expected: &str) -> anyhow::Result<()> {
         eventually(Duration::from_secs(30), lines, async || {
-            let said = self.run(lines)?;
-            ensure!(said.contains(expected), "no `{expected}` in: {said}");
+            let output = self.run(lines)?;
+            ensure!(output.contains(expected), "no `{expected}` in: {output}");
             Ok(Some(()))
         })
         .await

@@ -42,9 +42,9 @@ impl Story {
         loop {
             looks.tick().await;
             match self.ctl(line) {
-                Ok(said) if said.contains(text) => {
-                    println!("after {:.0?}: $ ctl {line}\n{said}", began.elapsed());
-                    return Ok(said);
+                Ok(output) if output.contains(text) => {
+                    println!("after {:.0?}: $ ctl {line}\n{output}", began.elapsed());
+                    return Ok(output);
                 }
                 other => ensure!(
                     began.elapsed().as_secs() < minutes * 60,
@@ -134,13 +134,13 @@ async fn an_alarm_rolls_a_managed_daemon_back_before_it_reaches_the_second_host(
     story.says(1, "alarm list", " OK ").await?;
 
     let update = "daemon update guard --task-definition web:2 --bake-minutes 5 --alarm leak";
-    let said = story
+    let output = story
         .ctl(update)
         .err()
         .context("the rollout has succeeded")?
         .to_string();
-    println!("{said}");
-    assert!(said.contains("exit status: 5"));
+    println!("{output}");
+    assert!(output.contains("exit status: 5"));
     client.wait_for_rollout("guard", &revisions[0]).await?;
     story.says(1, "service deployments guard", "leak").await?;
     let stopped = client.tasks("guard", "STOPPED").await?;

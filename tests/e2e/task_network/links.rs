@@ -54,10 +54,10 @@ async fn hosts_find_a_way_or_say_why_there_is_none() -> anyhow::Result<()> {
     shop.links_become("down", 0).await?;
     let [web_host, db_host] = [WEB, DB].map(|host| shop.hosts[host].address());
     for line in ["status", "why db"] {
-        let said = shop.ctl(line)?;
+        let output = shop.ctl(line)?;
         assert!(
-            said.contains(&format!("({db_host}) drops UDP 8472 from host")),
-            "{said}"
+            output.contains(&format!("({db_host}) drops UDP 8472 from host")),
+            "{output}"
         );
     }
     shop.expect(WEB, &through_web, web_host).await?;

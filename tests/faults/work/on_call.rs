@@ -14,7 +14,7 @@ use crate::testbed::Testbed;
 pub(crate) fn watch(testbed: &Testbed) -> anyhow::Result<()> {
     let mut previous = BTreeSet::new();
     for round in (0..).take_while(|_| testbed.is_finished.pace(seconds(4))) {
-        let asked_at = testbed.now();
+        let checked_at = testbed.now();
         let status = testbed.ctl.json("status").unwrap_or_default();
         let problems = items(&status["problems"]);
         let reasons = BTreeSet::from_iter(
@@ -23,7 +23,7 @@ pub(crate) fn watch(testbed: &Testbed) -> anyhow::Result<()> {
                 .map(|problem| text(&problem["reason"]).to_owned()),
         );
         if status["problems"].is_array() {
-            note_outcomes(testbed, asked_at, &reasons);
+            note_outcomes(testbed, checked_at, &reasons);
         }
 
         // A next step can change while the hosts are still reporting.
@@ -104,14 +104,14 @@ pub(crate) fn run_command(testbed: &Testbed, problem: &Value) -> Attempt<()> {
     Ok(())
 }
 
-fn note_outcomes(testbed: &Testbed, asked_at: Time, reasons: &BTreeSet<String>) {
+fn note_outcomes(testbed: &Testbed, checked_at: Time, reasons: &BTreeSet<String>) {
     let hints = &mut testbed.history().hints;
     for hint in hints
         .iter_mut()
-        .filter(|hint| !hint.has_ended && hint.at < asked_at)
+        .filter(|hint| !hint.has_ended && hint.at < checked_at)
     {
         if reasons.contains(&hint.reason) {
-            hint.lasted_until = Some(asked_at);
+            hint.lasted_until = Some(checked_at);
         } else {
             hint.has_ended = true;
         }

@@ -122,7 +122,7 @@ fn versions(testbed: &Testbed, description: &String) -> Attempt<Option<Vec<Strin
 pub(crate) fn change(testbed: &Testbed) -> anyhow::Result<()> {
     let (mut version, mut began) = (0, testbed.now());
     while testbed.time_is_up.pace(seconds(2)) {
-        let (Ok(description), asked) = (describe(testbed), testbed.now()) else {
+        let (Ok(description), described_at) = (describe(testbed), testbed.now()) else {
             continue;
         };
 
@@ -135,7 +135,7 @@ pub(crate) fn change(testbed: &Testbed) -> anyhow::Result<()> {
                 let found = versions(testbed, description)
                     .ok()
                     .flatten()
-                    .filter(|_| !testbed.was_restored(&(asked..testbed.now())));
+                    .filter(|_| !testbed.was_restored(&(described_at..testbed.now())));
                 testbed
                     .history()
                     .count("stack: compare the resources", found.is_some());

@@ -80,9 +80,9 @@ impl Installation {
         if output.status.success() {
             return Ok(());
         }
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
+        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
         bail!(
-            "`ctl {}` ended with {}: {said}",
+            "`ctl {}` ended with {}: {stderr}",
             whole.join(" "),
             output.status
         )

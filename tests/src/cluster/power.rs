@@ -69,15 +69,15 @@ pub(crate) fn forget_memory(name: &str) -> anyhow::Result<()> {
         .args(find)
         .env("LC_ALL", "C")
         .output()?;
-    let said = String::from_utf8_lossy(&removed.stderr);
+    let stderr = String::from_utf8_lossy(&removed.stderr);
     // Another test can remove its own groups during the search.
-    let have_vanished = !said.is_empty()
-        && said
+    let have_vanished = !stderr.is_empty()
+        && stderr
             .lines()
             .all(|line| line.ends_with("No such file or directory"));
     ensure!(
         removed.status.success() || have_vanished,
-        "control groups stay: {said}"
+        "control groups stay: {stderr}"
     );
     Ok(())
 }

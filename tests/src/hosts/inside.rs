@@ -20,13 +20,13 @@ impl Host {
         let output = Command::new("nsenter")
             .args([&into, "bash", "-euo", "pipefail", "-c", script])
             .output()?;
-        let said = String::from_utf8_lossy(&output.stdout).trim().to_owned();
+        let stdout = String::from_utf8_lossy(&output.stdout).trim().to_owned();
         ensure!(
             output.status.success(),
-            "{script}: {said}{}",
+            "{script}: {stdout}{}",
             String::from_utf8_lossy(&output.stderr)
         );
-        Ok(said)
+        Ok(stdout)
     }
 
     /// Opens a TCP connection from the host.

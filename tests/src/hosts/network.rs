@@ -106,15 +106,15 @@ impl Drop for Network {
             let namespace = namespace.file_name().display().to_string();
             if namespace.starts_with(&format!("{}h", self.name)) {
                 // Delete the veth pair first. Deleting the namespace would remove it only asynchronously.
-                said(ip(&["link", "delete", &namespace]));
-                said(ip(&["netns", "delete", &namespace]));
+                print_error(ip(&["link", "delete", &namespace]));
+                print_error(ip(&["netns", "delete", &namespace]));
             }
         }
-        said(ip(&["link", "delete", &self.name]));
+        print_error(ip(&["link", "delete", &self.name]));
     }
 }
 
-fn said(outcome: anyhow::Result<()>) {
+fn print_error(outcome: anyhow::Result<()>) {
     if let Err(error) = outcome {
         eprintln!("{error:#}");
     }

@@ -123,7 +123,7 @@ impl Runtime for Fake {
         &self,
         _id: &ContainerId,
         definition: &ContainerDefinition,
-        _asked: Instant,
+        _requested_at: Instant,
     ) -> Result<Image, RuntimeError> {
         let image = definition.image.as_deref().unwrap_or_default();
         let behaviour = self.ask()?.images.get(image).cloned().unwrap_or_default();

@@ -188,8 +188,9 @@ mod tests {
             let rule = format!("ip saddr {subnet} oifname != \"dev0\" masquerade");
             assert!(rules.contains(&rule), "{rules}");
         }
-        let asked = "iifname \"dev0\" ip daddr 169.254.170.2 tcp dport 80 dnat to 10.220.0.1:51679";
-        assert!(rules.contains(asked), "{rules}");
+        let redirect =
+            "iifname \"dev0\" ip daddr 169.254.170.2 tcp dport 80 dnat to 10.220.0.1:51679";
+        assert!(rules.contains(redirect), "{rules}");
     }
 
     #[test]

@@ -327,9 +327,9 @@ mod tests {
 
     #[test]
     fn a_private_cname_to_an_outside_name_is_followed() {
-        let asked = question("rds.corp.", RecordType::A);
+        let private_query = question("rds.corp.", RecordType::A);
         let answer = to(
-            &asked,
+            &private_query,
             &names(),
             Ipv4Addr::from_bits(5).into(),
             Protocol::Udp,

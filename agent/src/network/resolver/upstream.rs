@@ -30,16 +30,16 @@ pub(super) async fn ask(
     question: &[u8],
     protocol: Protocol,
 ) -> Option<Vec<u8>> {
-    let (mut servers, mut asked) = (servers.iter(), FuturesUnordered::new());
+    let (mut servers, mut queries) = (servers.iter(), FuturesUnordered::new());
     let first = async {
         loop {
-            asked.extend(
+            queries.extend(
                 servers
                     .next()
                     .map(|server| ask_one(*server, question, protocol)),
             );
             tokio::select! {
-                answer = asked.next() => match answer? {
+                answer = queries.next() => match answer? {
                     Ok(answer) => return Some(answer),
                     Err(error) => debug!(%error, "a name server has no answer"),
                 },

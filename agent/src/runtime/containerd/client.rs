@@ -271,8 +271,8 @@ mod tests {
         };
         let version = async |limit| {
             let request = client.long((), limit);
-            let asked = VersionClient::new(client.channel()).version(request).await;
-            answer(asked).unwrap_err()
+            let result = VersionClient::new(client.channel()).version(request).await;
+            answer(result).unwrap_err()
         };
         let silent = version(Duration::from_millis(20)).await;
         assert!(silent.is_timeout() && !silent.is_absence(), "{silent:?}");

@@ -203,16 +203,16 @@ impl Images {
         }
     }
 
-    /// Pulls and unpacks an image. `name` is as written in the task definition, and `asked` is when the task requested
+    /// Pulls and unpacks an image. `name` is as written in the task definition, and `requested_at` is when the task requested
     /// it.
     pub(super) async fn pull(
         &self,
         name: &str,
         login: Option<&Login>,
-        asked: Instant,
+        requested_at: Instant,
     ) -> Result<Arc<Ready>, ImageError> {
         let name: ImageName = name.parse()?;
-        let pulled = self.pull_once(&name, login, asked).await;
+        let pulled = self.pull_once(&name, login, requested_at).await;
         let mut last = self.pulled.lock();
         last.insert(name.to_string(), Instant::now());
         pulled
@@ -227,7 +227,7 @@ impl Images {
         &self,
         name: &ImageName,
         login: Option<&Login>,
-        asked: Instant,
+        requested_at: Instant,
     ) -> Result<Arc<Ready>, ImageError> {
         let flight = {
             let mut flights = self.flights.lock();
@@ -239,7 +239,7 @@ impl Images {
         let mut answer = flight.lock().await;
         // A task must see any push made before it was created, so an older result cannot be reused.
         if let Some(last) = &*answer
-            && last.began >= asked
+            && last.began >= requested_at
         {
             return last.result.clone().map_err(ImageError::Shared);
         }

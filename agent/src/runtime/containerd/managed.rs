@@ -209,8 +209,8 @@ impl ManagedContainerd {
                 Err(Errno::ESRCH) => return Ok(()),
                 Err(_) => return Err(ManagedContainerdError::Stuck(pid.as_raw())),
             }
-            let asked = Instant::now();
-            while asked.elapsed() < STOP_DEADLINE {
+            let signalled_at = Instant::now();
+            while signalled_at.elapsed() < STOP_DEADLINE {
                 if command_line(pid).is_empty() {
                     return Ok(());
                 }

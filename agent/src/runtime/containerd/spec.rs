@@ -222,14 +222,14 @@ const NETWORK_SYSCTLS: [(&str, &str); 2] = [
 fn sysctls(of: &SpecInputs) -> HashMap<String, String> {
     let own = NETWORK_SYSCTLS.iter().filter(|_| of.has_own_network());
     let own = own.map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
-    let asked = of.definition.system_controls.iter().map(|control| {
+    let declared = of.definition.system_controls.iter().map(|control| {
         let name = control.namespace.clone().unwrap_or_default();
         (
             name.replace('/', "."),
             control.value.clone().unwrap_or_default(),
         )
     });
-    own.chain(asked).collect()
+    own.chain(declared).collect()
 }
 
 #[cfg(test)]

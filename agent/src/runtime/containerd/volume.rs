@@ -167,12 +167,12 @@ fn copy(path: &Path, inside: &str, rootfs: &[Mount]) -> Result<(), FileError> {
                 .output()
                 .map_err(failed("run cp for", path))?;
             if !copied.status.success() {
-                let said = String::from_utf8_lossy(&copied.stderr).into_owned();
+                let stderr = String::from_utf8_lossy(&copied.stderr).into_owned();
                 // Discard the partial copy.
                 let removed = fs::remove_dir_all(&draft);
                 let cause = match removed {
                     Err(error) if error.kind() != io::ErrorKind::NotFound => error,
-                    Ok(()) | Err(_) => io::Error::other(said),
+                    Ok(()) | Err(_) => io::Error::other(stderr),
                 };
                 return Err(failed("copy the image's files to", path)(cause));
             }

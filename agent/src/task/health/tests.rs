@@ -79,13 +79,13 @@ fn failures_in_the_start_period_do_not_count_until_a_success_ends_it() {
 fn the_reported_failure_is_the_first_and_then_the_decisive_one() {
     let start = Instant::now();
     let mut health = Health::new(start);
-    let mut told = Vec::new();
+    let mut failures = Vec::new();
     for (number, why) in ["a", "b", "c", "d"].into_iter().enumerate() {
         let now = start + Duration::from_secs(10) * u32::try_from(number + 1).unwrap();
         health.observe(&check(0), &failed(why), now);
-        told.push(health.failure().unwrap().to_owned());
+        failures.push(health.failure().unwrap().to_owned());
     }
-    assert_eq!(told, ["a", "a", "c", "c"]);
+    assert_eq!(failures, ["a", "a", "c", "c"]);
     health.observe(&check(0), &ProbeResult::Passed, start);
     health.observe(&check(0), &failed("once"), start + Duration::from_secs(90));
     assert_eq!((health.status, health.failure()), (Status::Healthy, None));

@@ -72,9 +72,9 @@ pub(super) async fn say(link: &UnixStream, line: &[u8]) -> bool {
 mod tests {
     use super::*;
 
-    async fn read_reports(said: &[u8]) -> Vec<BusyReport> {
+    async fn read_reports(input: &[u8]) -> Vec<BusyReport> {
         let (sender, mut words) = mpsc::channel(16);
-        hear(said, sender).await;
+        hear(input, sender).await;
         let mut heard = Vec::new();
         words.recv_many(&mut heard, 16).await;
         heard
@@ -90,16 +90,16 @@ mod tests {
             ),
         };
         let words = [BusyReport::default(), busy(&["a", "b"]), busy(&[])];
-        let said: Vec<u8> = words.iter().flat_map(|word| word.line().unwrap()).collect();
-        assert_eq!(read_reports(&said).await, words);
+        let input: Vec<u8> = words.iter().flat_map(|word| word.line().unwrap()).collect();
+        assert_eq!(read_reports(&input).await, words);
     }
 
     #[tokio::test]
     async fn unknown_fields_are_ignored_and_an_invalid_report_means_unknown() {
-        let said = b"{\"busy\": [], \"weather\": 1}\n{\"busy\": 7}\n";
+        let input = b"{\"busy\": [], \"weather\": 1}\n{\"busy\": 7}\n";
         let nothing = BusyReport {
             busy: Some(BTreeSet::new()),
         };
-        assert_eq!(read_reports(said).await, [nothing, BusyReport::default()]);
+        assert_eq!(read_reports(input).await, [nothing, BusyReport::default()]);
     }
 }

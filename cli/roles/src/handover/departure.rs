@@ -49,7 +49,7 @@ pub(super) struct Departure {
     pub(super) successor: Successor,
     pub(super) handle: Supervisor,
     /// The signal that requests another handover.
-    pub(super) asked: Signal,
+    pub(super) handover_signal: Signal,
     /// The stop signals.
     pub(super) ended: [Signal; 2],
     pub(super) limits: Limits,
@@ -70,9 +70,9 @@ impl Departure {
     async fn mind(&mut self) -> Result<(), DepartureError> {
         let mut limit = self.limits.handover + GRACE;
         let mut overdue = pin!(sleep(limit));
-        let (mut runs, mut stops, mut told) = (true, false, None);
+        let (mut runs, mut stops, mut last_report) = (true, false, None);
         // Tell the successor that it is now systemd's main process.
-        self.tell(None, &mut told).await;
+        self.tell(None, &mut last_report).await;
         let mut must_hurry = false;
         loop {
             if must_hurry && !stops {
@@ -84,13 +84,13 @@ impl Departure {
             tokio::select! {
                 () = &mut overdue => return Err(DepartureError::Overdue(limit)),
                 () = either(&mut self.ended) => must_hurry = true,
-                Some(()) = self.asked.recv() => {
+                Some(()) = self.handover_signal.recv() => {
                     info!(successor = self.successor.pid(), "told to hand over again: passed on to the successor");
                     if let Err(error) = self.successor.ask() {
                         warn!(error = &error as &dyn std::error::Error, "cannot forward the signal to the successor");
                     }
                 }
-                Some(progress) = self.handle.changed() => self.tell(progress.busy, &mut told).await,
+                Some(progress) = self.handle.changed() => self.tell(progress.busy, &mut last_report).await,
                 ended = self.successor.ended(), if runs => {
                     let status = ended.map_err(DepartureError::Wait)?;
                     if !status.success() {
@@ -105,12 +105,16 @@ impl Departure {
     }
 
     /// Sends the busy targets to the successor if they have changed, with a short timeout.
-    async fn tell(&mut self, busy: Option<BTreeSet<TargetName>>, told: &mut Option<BusyReport>) {
+    async fn tell(
+        &mut self,
+        busy: Option<BTreeSet<TargetName>>,
+        last_report: &mut Option<BusyReport>,
+    ) {
         let word = BusyReport { busy };
-        if !self.successor.hears() || told.as_ref() == Some(&word) {
+        if !self.successor.hears() || last_report.as_ref() == Some(&word) {
             return;
         }
-        let said = match word.line() {
+        let is_sent = match word.line() {
             Ok(line) => {
                 timeout(REPORT_TIMEOUT, say(self.successor.link(), &line)).await == Ok(true)
             }
@@ -120,11 +124,11 @@ impl Departure {
                 false
             }
         };
-        if !said {
+        if !is_sent {
             // The successor falls back to waiting for this process to exit.
             warn!("the successor is not receiving reports of in-flight requests");
             self.successor.disable_reports();
         }
-        *told = Some(word);
+        *last_report = Some(word);
     }
 }

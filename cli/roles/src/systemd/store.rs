@@ -173,13 +173,13 @@ mod tests {
         Arc::new(TcpListener::bind(address).unwrap())
     }
 
-    fn said(store: &mut Store, sockets: &[Arc<TcpListener>]) -> Vec<String> {
+    fn sync_messages(store: &mut Store, sockets: &[Arc<TcpListener>]) -> Vec<String> {
         let changes = store.change(by_name(sockets)).into_iter();
-        let told = changes.map(|change| match change {
+        let messages = changes.map(|change| match change {
             Change::Forget(name) => format!("forget {name}"),
             Change::Keep(name, sockets) => format!("keep {} as {name}", sockets.len()),
         });
-        told.collect()
+        messages.collect()
     }
 
     #[test]
@@ -188,17 +188,17 @@ mod tests {
         let (one, other) = (listening("127.0.0.1:0"), listening("127.0.0.1:0"));
         let name_of = |socket: &TcpListener| name(socket.local_addr().unwrap());
         let both = [Arc::clone(&one), Arc::clone(&one), Arc::clone(&other)];
-        let mut told = said(&mut store, &both);
-        told.sort();
+        let mut messages = sync_messages(&mut store, &both);
+        messages.sort();
         let mut wanted = [
             format!("keep 2 as {}", name_of(&one)),
             format!("keep 1 as {}", name_of(&other)),
         ];
         wanted.sort();
-        assert_eq!(told, wanted);
-        assert!(said(&mut store, &both).is_empty());
+        assert_eq!(messages, wanted);
+        assert!(sync_messages(&mut store, &both).is_empty());
         assert_eq!(
-            said(&mut store, &both[..2]),
+            sync_messages(&mut store, &both[..2]),
             [format!("forget {}", name_of(&other))]
         );
     }
@@ -208,11 +208,11 @@ mod tests {
         let mut store = Store::default();
         let first = listening("127.0.0.1:0");
         let address = first.local_addr().unwrap();
-        said(&mut store, &[first]);
+        sync_messages(&mut store, &[first]);
         let again = listening(&address.to_string());
         let name = name(address);
         assert_eq!(
-            said(&mut store, &[again]),
+            sync_messages(&mut store, &[again]),
             [format!("forget {name}"), format!("keep 1 as {name}")]
         );
     }
@@ -223,8 +223,11 @@ mod tests {
         let mut store = Store {
             kept: BTreeMap::from([(left, Vec::new())]),
         };
-        assert_eq!(said(&mut store, &[]), ["forget listener-0.0.0.0-80"]);
-        assert!(said(&mut store, &[]).is_empty());
+        assert_eq!(
+            sync_messages(&mut store, &[]),
+            ["forget listener-0.0.0.0-80"]
+        );
+        assert!(sync_messages(&mut store, &[]).is_empty());
     }
 
     #[test]
@@ -232,7 +235,10 @@ mod tests {
         let left = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = left.local_addr().unwrap();
         let mut store = Store::after(&[left]);
-        assert_eq!(said(&mut store, &[]), [format!("forget {}", name(address))]);
+        assert_eq!(
+            sync_messages(&mut store, &[]),
+            [format!("forget {}", name(address))]
+        );
     }
 
     #[test]

@@ -156,7 +156,7 @@ impl Agent {
     }
 
     async fn session(&mut self, channel: Channel) -> anyhow::Result<()> {
-        let (sender, said) = mpsc::channel(16);
+        let (sender, outgoing) = mpsc::channel(16);
         let say = |message| {
             sender.send(AgentMessage {
                 message: Some(message),
@@ -166,7 +166,7 @@ impl Agent {
         self.register.known_tasks = Some(KnownTasks { task_ids });
         say(Message::Register(self.register.clone())).await?;
         let mut client = AgentSessionClient::new(channel);
-        let opened = client.session(ReceiverStream::new(said)).await?;
+        let opened = client.session(ReceiverStream::new(outgoing)).await?;
         let mut instructions = opened.into_inner();
         let mut heartbeat = interval(HEARTBEAT);
         heartbeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -184,9 +184,9 @@ impl Agent {
                         say(Message::Report(report)).await?;
                     }
                 }
-                Some(Instruction::SampleUsage(asked)) => {
+                Some(Instruction::SampleUsage(request)) => {
                     let request = ReportUsageRequest {
-                        request_id: asked.request_id,
+                        request_id: request.request_id,
                         usage: Some(crate::metrics::usage(&self.tasks)?),
                     };
                     client.report_usage(request).await?;

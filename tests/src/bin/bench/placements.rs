@@ -106,7 +106,9 @@ async fn place(
     .await?;
     // Describing a service scans all its tasks on the server, so wait on the agents first.
     let all = each * services;
-    agents.until("the tasks", |told| told.tasks >= all).await?;
+    agents
+        .until("the tasks", |totals| totals.tasks >= all)
+        .await?;
     for name in &names {
         eventually(DEADLINE, name, async || {
             let running = describe(client, name).await?.running_count;
@@ -180,8 +182,8 @@ async fn back_up_and_restore(host: &Host, socket: &Path) -> anyhow::Result<()> {
         ctl.arg("--net").arg(&host.program);
         ctl.env("ROADSTEAD_ENDPOINT", format!("unix:{}", socket.display()));
         let done = ctl.args(line.split(' ')).output().await?;
-        let said = String::from_utf8_lossy(&done.stderr);
-        ensure!(done.status.success(), "{line}: {said}");
+        let stderr = String::from_utf8_lossy(&done.stderr);
+        ensure!(done.status.success(), "{line}: {stderr}");
         Ok(begun.elapsed())
     };
     timed(format!("backup key {key}")).await?;

@@ -51,11 +51,11 @@ struct Auth {
 pub(super) async fn find(path: &Path, registry: &str) -> Result<RegistryAuth, AnyError> {
     let config: DockerConfig = serde_json::from_slice(&std::fs::read(path)?)?;
     let written = config.written(registry)?;
-    let asked = match config.helper(registry, written.is_some()) {
+    let from_helper = match config.helper(registry, written.is_some()) {
         Some(name) => ask(name, registry).await?,
         None => None,
     };
-    Ok(asked.or(written).unwrap_or(RegistryAuth::Anonymous))
+    Ok(from_helper.or(written).unwrap_or(RegistryAuth::Anonymous))
 }
 
 /// Logs in to Amazon ECR with the agent's AWS credentials, unless the task or the file has a login.

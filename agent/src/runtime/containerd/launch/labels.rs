@@ -12,8 +12,8 @@ const RESERVED: [&str; 2] = ["roadstead/", "containerd.io/"];
 const MAX_LABEL_BYTES: usize = 4096;
 
 pub(super) fn labels(task: &Definition, container: &Container) -> HashMap<String, String> {
-    let asked = container.definition.docker_labels.iter();
-    let (possible, refused): (Vec<_>, Vec<_>) = asked.partition(|(name, value)| {
+    let declared = container.definition.docker_labels.iter();
+    let (possible, refused): (Vec<_>, Vec<_>) = declared.partition(|(name, value)| {
         let reserved = RESERVED.iter().any(|prefix| name.starts_with(prefix));
         !reserved && name.len() + value.len() <= MAX_LABEL_BYTES
     });
@@ -41,14 +41,14 @@ mod tests {
     #[test]
     fn labels_of_the_definition_do_not_reach_those_with_a_meaning() {
         let mut task = task("a1", &["web"]);
-        let asked = [
+        let declared = [
             ("team", "one"),
             ("roadstead/task", "other"),
             ("containerd.io/gc.root", "now"),
             ("long", &"x".repeat(5000)),
         ];
-        let asked = asked.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        task.containers[0].definition.docker_labels = asked.into();
+        let declared = declared.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        task.containers[0].definition.docker_labels = declared.into();
         let labels = labels(&task.definition, &task.containers[0]);
         let mut names: Vec<&str> = labels.keys().map(String::as_str).collect();
         names.sort_unstable();

@@ -30,8 +30,8 @@ pub(super) enum HelperError {
         humantime::format_duration(DEADLINE)
     )]
     Silent { helper: String },
-    #[error("{helper} refused: {said}")]
-    Refused { helper: String, said: String },
+    #[error("{helper} refused: {message}")]
+    Refused { helper: String, message: String },
     /// Omits the parse error, which could contain a password.
     #[error("{helper} did not answer with credentials in JSON")]
     Unreadable { helper: String },
@@ -57,15 +57,15 @@ pub(super) async fn ask(
     };
     if !output.status.success() {
         // Most helpers print errors to standard output too.
-        let said = [output.stdout, output.stderr].concat();
-        let said = String::from_utf8_lossy(&said).trim().to_owned();
-        return match said.as_str() {
+        let message = [output.stdout, output.stderr].concat();
+        let message = String::from_utf8_lossy(&message).trim().to_owned();
+        return match message.as_str() {
             UNKNOWN => Ok(None),
             "" => Err(HelperError::Refused {
                 helper,
-                said: output.status.to_string(),
+                message: output.status.to_string(),
             }),
-            _ => Err(HelperError::Refused { helper, said }),
+            _ => Err(HelperError::Refused { helper, message }),
         };
     }
     let answer: Result<Answer, _> = serde_json::from_slice(&output.stdout);
@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     /// Queries a helper implemented by a shell script.
-    async fn asked(script: &str) -> Result<Option<RegistryAuth>, String> {
+    async fn run_helper(script: &str) -> Result<Option<RegistryAuth>, String> {
         let folder = tempfile::tempdir().unwrap();
         let program = folder.path().join("docker-credential-test");
         fs::write(&program, format!("#!/bin/sh\n{script}\n")).unwrap();
@@ -113,15 +113,15 @@ mod tests {
     async fn a_helper_receives_the_server_name_and_returns_credentials() {
         let script = r#"[ "$1" = get ] && printf '{"ServerURL":"x","Username":"u","Secret":"of %s"}' "$(cat)""#;
         let expected = RegistryAuth::Basic("u".into(), "of r.example:5000".into());
-        assert_eq!(asked(script).await, Ok(Some(expected)));
+        assert_eq!(run_helper(script).await, Ok(Some(expected)));
     }
 
     #[tokio::test]
     async fn a_helper_may_know_nothing() {
         let script = format!("echo {UNKNOWN}; exit 1");
-        assert_eq!(asked(&script).await, Ok(None));
+        assert_eq!(run_helper(&script).await, Ok(None));
         let script = r#"echo '{"Username":"","Secret":""}'"#;
-        assert_eq!(asked(script).await, Ok(None));
+        assert_eq!(run_helper(script).await, Ok(None));
     }
 
     #[tokio::test]
@@ -141,13 +141,13 @@ mod tests {
                 "docker-credential-test did not answer with credentials in JSON",
             ),
         ] {
-            assert_eq!(asked(script).await, Err(expected.to_owned()));
+            assert_eq!(run_helper(script).await, Err(expected.to_owned()));
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_silent_helper_is_given_up() {
         let expected = "docker-credential-test gave no answer within 30s";
-        assert_eq!(asked("exec sleep 600").await, Err(expected.to_owned()));
+        assert_eq!(run_helper("exec sleep 600").await, Err(expected.to_owned()));
     }
 }
