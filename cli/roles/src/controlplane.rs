@@ -103,6 +103,8 @@ pub struct Settings {
     #[arg(long, env = "ROADSTEAD_AWS_BIND", value_name = "ADDRESS:PORT")]
     aws_bind: Option<String>,
     /// Region name to use in ARNs [default: us-east-1].
+    ///
+    /// It cannot be changed after the control plane is created.
     #[arg(long, env = "ROADSTEAD_REGION")]
     region: Option<String>,
     #[command(flatten)]
@@ -217,10 +219,12 @@ async fn serve(config: Config, maintenance: &Arc<Maintenance>) -> Result<(), Err
     maintenance.begin(&stop);
     match Box::pin(roadstead_server::run(config, stop)).await {
         // With this exit code, systemd does not restart the server.
-        Err(error @ ServerError::Revoked(_)) => Err(Error::Ended {
-            code: 64,
-            failure: Some(error.to_string()),
-        }),
+        Err(error @ (ServerError::Revoked(_) | ServerError::FixedSetting { .. })) => {
+            Err(Error::Ended {
+                code: 64,
+                failure: Some(error.to_string()),
+            })
+        }
         served => Ok(served.map_err(anyhow::Error::from)?),
     }
 }
@@ -247,9 +251,7 @@ fn resolve(settings: Settings) -> Result<Config, ConfigError> {
     if let Some(region) = settings.region {
         (config.region, config.any_region) = (region, false);
     }
-    if let Some(account) = settings.account.twelve_digits()? {
-        config.account = account;
-    }
+    config.account = settings.account.twelve_digits()?;
     for (key, text, target) in [
         (
             "agent_timeout",
