@@ -101,10 +101,7 @@ pub enum ConfigError {
         "name `{0}` must begin with a letter and have at most {MAX_NAME_LENGTH} of a-z, 0-9 and `-`"
     )]
     Name(String),
-    #[error("{key} `{path}` is not an absolute path")]
-    Relative { key: &'static str, path: String },
-    #[error("dynamic_ports is an empty range")]
-    NoPorts,
+
     #[error("process_limit: `{0}` must be between 1 and {MAX_PROCESS_LIMIT}")]
     ProcessLimit(u32),
     #[error("insecure_registries: `{0}` must be HOST or HOST:PORT, as in the names of its images")]
@@ -161,15 +158,7 @@ impl Config {
         {
             return Err(ConfigError::Name(name.clone()));
         }
-        for (key, path) in [("data_dir", &self.data_dir), ("logger", &self.logger)] {
-            if !path.is_absolute() {
-                let path = path.display().to_string();
-                return Err(ConfigError::Relative { key, path });
-            }
-        }
-        if self.dynamic_ports.is_empty() {
-            return Err(ConfigError::NoPorts);
-        }
+
         if !(1..=MAX_PROCESS_LIMIT).contains(&self.process_limit) {
             return Err(ConfigError::ProcessLimit(self.process_limit));
         }
@@ -269,13 +258,5 @@ mod tests {
             config.insecure_registries = vec![name.to_owned()];
             assert_eq!(config.check().is_ok(), sound, "{name}");
         }
-    }
-
-    #[test]
-    fn a_relative_path_is_refused_by_its_key() {
-        let mut config = config();
-        config.logger = "ctl".into();
-        let error = config.check().unwrap_err();
-        assert_eq!(error.to_string(), "logger `ctl` is not an absolute path");
     }
 }

@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use super::address::AddressWatch;
 use super::maintenance::{Maintenance, Role};
 use super::program::Programs;
-use super::{absolute, data_dir, open_files};
+use super::{absolute, data_dir, invalid, open_files};
 
 pub(super) const DEFAULT_DATA_DIR: &str = "/var/lib/roadstead/server";
 
@@ -252,58 +252,36 @@ fn resolve(settings: Settings) -> Result<Config, ConfigError> {
         (config.region, config.any_region) = (region, false);
     }
     config.account = settings.account.twelve_digits()?;
-    for (key, text, target) in [
-        (
-            "agent_timeout",
-            settings.agent_timeout,
-            &mut config.agent_timeout,
-        ),
-        (
-            "load_balancer_timeout",
-            settings.load_balancer_timeout,
-            &mut config.load_balancer_timeout,
-        ),
-        (
-            "election_timeout",
-            settings.election_timeout,
-            &mut config.election_timeout,
-        ),
-        ("retention", settings.retention, &mut config.retention),
-        (
-            "certificate_lifetime",
-            settings.certificate_lifetime,
-            &mut config.certificate_lifetime,
-        ),
-        (
-            "authority_lifetime",
-            settings.authority_lifetime,
-            &mut config.authority_lifetime,
-        ),
-    ] {
-        if let Some(text) = text {
-            *target = config::duration(key, &text)?;
-        }
+    if let Some(text) = &settings.agent_timeout {
+        config.agent_timeout = config::duration("agent_timeout", text)?;
+    }
+    if let Some(text) = &settings.load_balancer_timeout {
+        config.load_balancer_timeout = config::duration("load_balancer_timeout", text)?;
+    }
+    if let Some(text) = &settings.election_timeout {
+        config.election_timeout = config::duration("election_timeout", text)?;
+    }
+    if let Some(text) = &settings.retention {
+        config.retention = config::duration("retention", text)?;
+    }
+    if let Some(text) = &settings.certificate_lifetime {
+        config.certificate_lifetime = config::duration("certificate_lifetime", text)?;
+    }
+    if let Some(text) = &settings.authority_lifetime {
+        config.authority_lifetime = config::duration("authority_lifetime", text)?;
     }
     if let Some(mebibytes) = settings.log_storage {
         config.log_storage = u64::from(mebibytes) << 20;
         config.log_share = 100;
     }
-    for (key, text, target) in [
-        ("log_share", settings.log_share, &mut config.log_share),
-        (
-            "metric_share",
-            settings.metric_share,
-            &mut config.metric_share,
-        ),
-        (
-            "registry_share",
-            settings.registry_share,
-            &mut config.registry_share,
-        ),
-    ] {
-        if let Some(text) = text {
-            *target = config::percent(key, &text)?;
-        }
+    if let Some(text) = &settings.log_share {
+        config.log_share = config::percent("log_share", text)?;
+    }
+    if let Some(text) = &settings.metric_share {
+        config.metric_share = config::percent("metric_share", text)?;
+    }
+    if let Some(text) = &settings.registry_share {
+        config.registry_share = config::percent("registry_share", text)?;
     }
     check_lifetimes(&config)?;
     config.capacity_providers = capacity::resolve(&settings.capacity_providers)?;
@@ -332,11 +310,7 @@ fn check_lifetimes(config: &Config) -> Result<(), ConfigError> {
     } else {
         return Ok(());
     };
-    Err(ConfigError::Value {
-        key,
-        value: humantime::format_duration(value).to_string(),
-        cause: cause.into(),
-    })
+    Err(invalid(key, humantime::format_duration(value), cause))
 }
 
 fn socket(listen: Option<&str>, data_dir: &Path) -> Result<PathBuf, ConfigError> {
@@ -344,40 +318,29 @@ fn socket(listen: Option<&str>, data_dir: &Path) -> Result<PathBuf, ConfigError>
     let text = listen.unwrap_or(&default);
     let endpoint: Endpoint = config::parse("listen", text)?;
     let socket = endpoint.socket().map(Path::to_owned);
-    socket.ok_or_else(|| ConfigError::Value {
-        key: "listen",
-        value: text.to_owned(),
-        cause: "it is a socket of this host, as unix:/path; `ctl server init` lets other hosts in"
-            .into(),
-    })
+    let cause = "it is a socket of this host, as unix:/path; `ctl server init` lets other hosts in";
+    socket.ok_or_else(|| invalid("listen", text, cause))
 }
 
 fn members(texts: &[String], id: u64) -> Result<BTreeMap<u64, Endpoint>, ConfigError> {
-    let wrong = |text: &str, cause: &str| ConfigError::Value {
-        key: "members",
-        value: text.to_owned(),
-        cause: cause.to_owned().into(),
-    };
     let mut members = BTreeMap::new();
     for text in texts {
         let (number, endpoint) = text
             .split_once('=')
-            .ok_or_else(|| wrong(text, "a member is ID=ENDPOINT"))?;
+            .ok_or_else(|| invalid("members", text, "a member is ID=ENDPOINT"))?;
         let number = config::parse("members", number)?;
         if members
             .insert(number, config::parse("members", endpoint)?)
             .is_some()
         {
-            return Err(wrong(text, "this number is given twice"));
+            return Err(invalid("members", text, "this number is given twice"));
         }
     }
     if members.contains_key(&id) {
         Ok(members)
     } else {
-        Err(wrong(
-            &texts.join(","),
-            &format!("this server, number {id}, is not among them"),
-        ))
+        let cause = format!("this server, number {id}, is not among them");
+        Err(invalid("members", texts.join(","), cause))
     }
 }
 

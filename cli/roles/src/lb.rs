@@ -21,7 +21,7 @@ use super::handover::{Handover, Inheritance, Limits, Predecessor};
 use super::maintenance::{Maintenance, Role};
 use super::program::Programs;
 use super::systemd::Store;
-use super::{absolute, open_files};
+use super::{absolute, invalid, open_files};
 use settings::{DEFAULT_DATA_DIR, Settings, data_dir, resolve};
 
 #[derive(Debug, clap::Args)]
@@ -171,11 +171,8 @@ async fn serve(
 
 fn source(settings: &Settings, credentials: Option<Credentials>) -> Result<Source, ConfigError> {
     if let Some(table) = &settings.table {
-        roadstead_lb::check_table_file(table).map_err(|cause| ConfigError::Value {
-            key: "table",
-            value: table.display().to_string(),
-            cause: cause.into(),
-        })?;
+        roadstead_lb::check_table_file(table)
+            .map_err(|cause| invalid("table", table.display(), cause))?;
         return Ok(Source::File(table.clone()));
     }
     let endpoints = context::endpoints(&settings.endpoints)?;

@@ -42,6 +42,8 @@ pub mod restore;
 mod systemd;
 
 use std::ffi::OsString;
+use std::fmt::Display;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -86,9 +88,23 @@ pub fn oci_runtime(line: &[OsString]) -> Result<(), Error> {
 
 /// Makes a path absolute, because roles pass paths to processes with a different working directory.
 fn absolute(key: &'static str, path: &Path) -> Result<PathBuf, ConfigError> {
-    std::path::absolute(path).map_err(|cause| ConfigError::Value {
+    std::path::absolute(path).map_err(|cause| invalid(key, path.display(), cause))
+}
+
+fn socket_address(key: &'static str, text: &str, example: &str) -> Result<SocketAddr, ConfigError> {
+    let cause = format!("it must be an IP address and a port, such as {example}");
+    text.parse().map_err(|_| invalid(key, text, cause))
+}
+
+/// Returns the error for a setting's invalid value.
+fn invalid(
+    key: &'static str,
+    value: impl Display,
+    cause: impl Into<Box<dyn std::error::Error + Send + Sync>>,
+) -> ConfigError {
+    ConfigError::Value {
         key,
-        value: path.display().to_string(),
+        value: value.to_string(),
         cause: cause.into(),
-    })
+    }
 }

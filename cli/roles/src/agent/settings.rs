@@ -10,7 +10,7 @@ use roadstead_base::config::{self, ConfigError};
 use roadstead_base::context::ContextFile;
 use serde::{Deserialize, Serialize};
 
-use crate::absolute;
+use crate::{absolute, invalid, socket_address};
 
 pub(crate) const DEFAULT_DATA_DIR: &str = "/var/lib/roadstead/agent";
 /// The default name set by `Config::new`.
@@ -212,11 +212,8 @@ impl Settings {
         };
         let cluster = self.cluster.clone().unwrap_or_else(|| "default".to_owned());
         // The shim starts this very binary as the logger of each container.
-        let logger = std::env::current_exe().map_err(|cause| ConfigError::Value {
-            key: "logger",
-            value: "this binary".to_owned(),
-            cause: cause.into(),
-        })?;
+        let logger =
+            std::env::current_exe().map_err(|cause| invalid("logger", "this binary", cause))?;
         let mut config = Config::new(cluster, data_dir, address, logger);
         if let Some(name) = &self.name {
             config.name.clone_from(name);
@@ -310,14 +307,8 @@ impl Settings {
             )?));
         }
         if let Some(text) = self.end_notice_ec2.as_ref().or(self.ec2_metadata.as_ref()) {
-            let refused = |_| {
-                wrong(
-                    "end_notice_ec2",
-                    text,
-                    "it must be an IP address and a port",
-                )
-            };
-            sources.push(TerminationNotice::Spot(text.parse().map_err(refused)?));
+            let address = socket_address("end_notice_ec2", text, "169.254.169.254:80")?;
+            sources.push(TerminationNotice::Spot(address));
         }
         // `end_notice_ec2` selects only the notices that are certain to end the instance.
         if self.end_notice_ec2.is_none() {
@@ -332,7 +323,7 @@ impl Settings {
 
 fn port_range(text: &str) -> Result<RangeInclusive<u16>, ConfigError> {
     let (first, last) = text.split_once('-').ok_or_else(|| {
-        wrong(
+        invalid(
             "dynamic_ports",
             text,
             "expected a range of the form FIRST-LAST",
@@ -341,7 +332,7 @@ fn port_range(text: &str) -> Result<RangeInclusive<u16>, ConfigError> {
     let first = config::parse::<u16>("dynamic_ports", first.trim())?;
     let last = config::parse::<u16>("dynamic_ports", last.trim())?;
     if first == 0 || first > last {
-        return Err(wrong(
+        return Err(invalid(
             "dynamic_ports",
             text,
             "the first port must be at least 1, and no higher than the last",
@@ -354,8 +345,8 @@ fn mebibytes(text: &str) -> Result<u32, ConfigError> {
     let mebibytes = config::bytes("memory", text)? / MEBIBYTE;
     match u32::try_from(mebibytes) {
         Ok(mebibytes @ 1..) => Ok(mebibytes),
-        Ok(0) => Err(wrong("memory", text, "it must be at least 1MiB")),
-        Err(cause) => Err(wrong("memory", text, &cause.to_string())),
+        Ok(0) => Err(invalid("memory", text, "it must be at least 1MiB")),
+        Err(cause) => Err(invalid("memory", text, cause)),
     }
 }
 
@@ -363,18 +354,10 @@ fn attributes(texts: &[String]) -> Result<BTreeMap<String, String>, ConfigError>
     let pairs = texts.iter().map(|text| {
         let (name, value) = text
             .split_once('=')
-            .ok_or_else(|| wrong("attributes", text, "expected NAME=VALUE"))?;
+            .ok_or_else(|| invalid("attributes", text, "expected NAME=VALUE"))?;
         Ok((name.to_owned(), value.to_owned()))
     });
     pairs.collect()
-}
-
-fn wrong(key: &'static str, value: &str, cause: &str) -> ConfigError {
-    ConfigError::Value {
-        key,
-        value: value.to_owned(),
-        cause: cause.to_owned().into(),
-    }
 }
 
 #[cfg(test)]

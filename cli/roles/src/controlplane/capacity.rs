@@ -34,11 +34,7 @@ pub(super) fn resolve(
 ) -> Result<Vec<ManagedProvider>, ConfigError> {
     let mut providers = Vec::new();
     for (name, settings) in tables {
-        let invalid = |cause: Cause| ConfigError::Value {
-            key: "capacity_providers",
-            value: name.clone(),
-            cause,
-        };
+        let invalid = |cause: Cause| crate::invalid("capacity_providers", name, cause);
         let group = &settings.auto_scaling_group;
         if group.is_some()
             && tables

@@ -16,7 +16,7 @@ use roadstead_server::backup::RECIPIENT_FILE;
 use roadstead_server::{Config, Remote};
 
 use super::DEFAULT_DATA_DIR;
-use crate::{absolute, data_dir};
+use crate::{absolute, data_dir, invalid};
 
 /// The file that holds the server's Raft votes and log.
 const LOG: &str = "log.redb";
@@ -45,23 +45,16 @@ pub(super) fn apply(
     given: bool,
 ) -> Result<(), ConfigError> {
     if given {
-        return Err(ConfigError::Value {
-            key: "id",
-            value: member.id.to_string(),
-            cause: "this server got its ID from `ctl server init` or `ctl server join`; omit --id and --member"
-                .into(),
-        });
+        let cause = "this server got its ID from `ctl server init` or `ctl server join`; omit --id and --member";
+        return Err(invalid("id", member.id, cause));
     }
     let endpoint: Endpoint = config::parse("endpoint", &member.endpoint)?;
     let bind = match (bind, &endpoint) {
         (Some(text), _) => config::parse("bind", text)?,
         (None, Endpoint::Tls { port, .. }) => SocketAddr::from((Ipv4Addr::UNSPECIFIED, *port)),
         (None, Endpoint::Unix(_)) => {
-            return Err(ConfigError::Value {
-                key: "endpoint",
-                value: member.endpoint.clone(),
-                cause: "other hosts cannot reach it".into(),
-            });
+            let cause = "other hosts cannot reach it";
+            return Err(invalid("endpoint", &member.endpoint, cause));
         }
     };
     config.id = member.id;
@@ -149,11 +142,7 @@ impl NewServer {
         let data_dir = absolute("data_dir", &self.data_dir)?;
         let endpoint = config::parse("address", &format!("https://{}", self.address));
         let endpoint = endpoint.map_err(|error| match error {
-            ConfigError::Value { key, cause, .. } => ConfigError::Value {
-                key,
-                value: self.address.clone(),
-                cause,
-            },
+            ConfigError::Value { key, cause, .. } => invalid(key, &self.address, cause),
             other => other,
         })?;
         Ok((data_dir, endpoint))

@@ -1,13 +1,13 @@
 //! The load balancer's raw settings, and their conversion to its configuration.
 
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
+use std::net::{Ipv4Addr, Ipv6Addr, UdpSocket};
 use std::path::{Path, PathBuf};
 
 use roadstead_base::config::{self, ConfigError};
 use roadstead_lb::{AccessLogFormat, Config, Traces};
 use serde::{Deserialize, Serialize};
 
-use crate::absolute;
+use crate::{absolute, invalid, socket_address};
 
 pub(super) const DEFAULT_DATA_DIR: &str = "/var/lib/roadstead/lb";
 
@@ -157,55 +157,37 @@ pub(super) fn resolve(settings: Settings) -> Result<Config, ConfigError> {
         config.access_log_format = access_log_format(text)?;
     }
     if let Some(text) = &settings.metrics {
-        config.metrics = Some(address("metrics", text, "127.0.0.1:9464")?);
+        config.metrics = Some(socket_address("metrics", text, "127.0.0.1:9464")?);
     }
     if let Some(text) = &settings.dns {
-        config.dns = Some(address("dns", text, "192.0.2.1:53")?);
+        config.dns = Some(socket_address("dns", text, "192.0.2.1:53")?);
     }
     if let Some(text) = &settings.max_header {
         config.max_header_bytes = max_header(text)?;
     }
-    for (key, text, target) in [
-        (
-            "max_connection_age",
-            settings.max_connection_age,
-            &mut config.max_connection_age,
-        ),
-        (
-            "client_timeout",
-            settings.client_timeout,
-            &mut config.client_timeout,
-        ),
-        (
-            "connect_timeout",
-            settings.connect_timeout,
-            &mut config.connect_timeout,
-        ),
-        (
-            "target_timeout",
-            settings.target_timeout,
-            &mut config.target_timeout,
-        ),
-        ("tcp_timeout", settings.tcp_timeout, &mut config.tcp_timeout),
-        (
-            "pool_timeout",
-            settings.pool_timeout,
-            &mut config.pool_timeout,
-        ),
-        (
-            "stop_timeout",
-            settings.stop_timeout,
-            &mut config.stop_timeout,
-        ),
-        (
-            "handover_timeout",
-            settings.handover_timeout,
-            &mut config.handover_timeout,
-        ),
-    ] {
-        if let Some(text) = text {
-            *target = config::duration(key, &text)?;
-        }
+    if let Some(text) = &settings.max_connection_age {
+        config.max_connection_age = config::duration("max_connection_age", text)?;
+    }
+    if let Some(text) = &settings.client_timeout {
+        config.client_timeout = config::duration("client_timeout", text)?;
+    }
+    if let Some(text) = &settings.connect_timeout {
+        config.connect_timeout = config::duration("connect_timeout", text)?;
+    }
+    if let Some(text) = &settings.target_timeout {
+        config.target_timeout = config::duration("target_timeout", text)?;
+    }
+    if let Some(text) = &settings.tcp_timeout {
+        config.tcp_timeout = config::duration("tcp_timeout", text)?;
+    }
+    if let Some(text) = &settings.pool_timeout {
+        config.pool_timeout = config::duration("pool_timeout", text)?;
+    }
+    if let Some(text) = &settings.stop_timeout {
+        config.stop_timeout = config::duration("stop_timeout", text)?;
+    }
+    if let Some(text) = &settings.handover_timeout {
+        config.handover_timeout = config::duration("handover_timeout", text)?;
     }
     set(&mut config.workers, settings.workers);
     config.access_log = settings.access_log;
@@ -242,11 +224,8 @@ fn traces(settings: &Settings) -> Result<Option<Traces>, ConfigError> {
     }
     let sample_percent = settings.trace_percent.unwrap_or(100.0);
     if !(0.0..=100.0).contains(&sample_percent) {
-        return Err(ConfigError::Value {
-            key: "trace_percent",
-            value: sample_percent.to_string(),
-            cause: "it must be between 0 and 100".into(),
-        });
+        let cause = "it must be between 0 and 100";
+        return Err(invalid("trace_percent", sample_percent, cause));
     }
     let mut traces = Traces {
         sample_percent,
@@ -254,11 +233,8 @@ fn traces(settings: &Settings) -> Result<Option<Traces>, ConfigError> {
     };
     if let Some(text) = &settings.otlp_endpoint {
         if !text.starts_with("http://") && !text.starts_with("https://") {
-            return Err(ConfigError::Value {
-                key: "otlp_endpoint",
-                value: text.clone(),
-                cause: "it must begin with http:// or https://".into(),
-            });
+            let cause = "it must begin with http:// or https://";
+            return Err(invalid("otlp_endpoint", text, cause));
         }
         let url = traces
             .otlp_endpoint
@@ -270,33 +246,17 @@ fn traces(settings: &Settings) -> Result<Option<Traces>, ConfigError> {
     Ok(Some(traces))
 }
 
-fn address(key: &'static str, text: &str, example: &str) -> Result<SocketAddr, ConfigError> {
-    text.parse().map_err(|_| ConfigError::Value {
-        key,
-        value: text.to_owned(),
-        cause: format!("it must be an IP address and a port, such as {example}").into(),
-    })
-}
-
 fn access_log_format(text: &str) -> Result<AccessLogFormat, ConfigError> {
     match text {
         "json" => Ok(AccessLogFormat::Json),
         "alb" => Ok(AccessLogFormat::Alb),
-        other => Err(ConfigError::Value {
-            key: "access_log_format",
-            value: other.to_owned(),
-            cause: "it must be json or alb".into(),
-        }),
+        _ => Err(invalid("access_log_format", text, "it must be json or alb")),
     }
 }
 
 fn max_header(text: &str) -> Result<usize, ConfigError> {
     let bytes = config::bytes("max_header", text)?;
-    usize::try_from(bytes).map_err(|cause| ConfigError::Value {
-        key: "max_header",
-        value: text.to_owned(),
-        cause: cause.into(),
-    })
+    usize::try_from(bytes).map_err(|cause| invalid("max_header", text, cause))
 }
 
 #[cfg(test)]
