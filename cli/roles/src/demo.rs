@@ -3,10 +3,10 @@
 //! The package installs the scripts, sample service and load client in `lib/roadstead`, next to the `bin` directory
 //! that contains `ctl`. They are separate executables, so the sample service's image contains nothing else.
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command as Process;
 
+use anyhow::Context as _;
 use clap::Subcommand;
 use roadstead_base::error::Error;
 
@@ -39,7 +39,7 @@ pub fn run(args: &Args) -> Result<(), Error> {
         .arg(&folder)
         .env("ROADSTEAD_CTL", &program)
         .status()
-        .map_err(|error| cannot_run(&script, error))?;
+        .with_context(|| format!("cannot run {}", script.display()))?;
     if status.success() {
         Ok(())
     } else {
@@ -62,11 +62,6 @@ fn missing() -> Error {
          package`), or run `make demo` in a checkout"
             .to_owned(),
     )
-}
-
-fn cannot_run(script: &Path, error: io::Error) -> Error {
-    let context = format!("cannot run {}", script.display());
-    Error::Daemon(anyhow::Error::from(error).context(context))
 }
 
 #[cfg(test)]

@@ -22,7 +22,6 @@ use roadstead_base::{logging, stop};
 use roadstead_client::{ControlPlane, Endpoint};
 use tokio_util::sync::CancellationToken;
 
-use self::ready::Instance;
 use self::roles::Roles;
 use super::maintenance::{Maintenance, Role};
 use super::{absolute, agent, data_dir, open_files};
@@ -270,7 +269,7 @@ async fn live(roles: Roles, plan: Plan, stop: CancellationToken) -> Result<(), E
         let ended = Box::pin(roadstead_lb::run(lb, source, stop)).await;
         ended.map_err(anyhow::Error::from)
     })?;
-    let instance = ready::instance(&connection, &agent_id).await?;
+    ready::instance(&connection, &agent_id).await?;
     ready::load_balancer(&connection).await?;
 
     drop(roles);
@@ -279,7 +278,7 @@ async fn live(roles: Roles, plan: Plan, stop: CancellationToken) -> Result<(), E
         &endpoint,
         &name,
         &address.to_string(),
-        &instance,
+        &agent_id,
     ))?;
     stop.cancelled().await;
     Ok(())
@@ -291,7 +290,7 @@ fn welcome(
     endpoint: &Endpoint,
     name: &str,
     address: &str,
-    instance: &Instance,
+    instance: &str,
 ) -> String {
     let context = context_path(data_dir);
     let (export, down) = if data_dir == Path::new(DEFAULT_DATA_DIR) {
@@ -307,7 +306,7 @@ fn welcome(
         "Roadstead is up.
 
   control plane  {endpoint}
-  agent          {name}: container instance {} in cluster {CLUSTER}
+  agent          {name}: container instance {instance} in cluster {CLUSTER}
   load balancer  serves each listener's port of this host ({address})
   data           {}
 
@@ -323,7 +322,6 @@ Try next, in another terminal:
 
 Ctrl-C stops this process; the containers run on, and the next `ctl dev` finds them again.
 `ctl dev down{down}` removes everything.",
-        instance.id,
         data_dir.display(),
     )
 }
@@ -386,8 +384,8 @@ mod tests {
     #[test]
     fn the_welcome_lists_the_running_roles_and_next_steps() {
         let endpoint = "unix:/data/server.sock".parse().unwrap();
-        let instance = Instance { id: "0af1".into() };
-        let welcome = welcome(Path::new("/data"), &endpoint, "dev", "127.0.0.1", &instance);
+
+        let welcome = welcome(Path::new("/data"), &endpoint, "dev", "127.0.0.1", "0af1");
         expect![[r#"
             Roadstead is up.
 

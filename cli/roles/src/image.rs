@@ -89,36 +89,7 @@ struct Names {
 /// The images of a host.
 #[derive(Debug, Serialize)]
 struct Images {
-    images: Vec<Row>,
-}
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct Row {
-    name: String,
-    digest: String,
-    size_bytes: u64,
-    imported: bool,
-    used: bool,
-}
-
-impl From<StoredImage> for Row {
-    fn from(image: StoredImage) -> Self {
-        let StoredImage {
-            name,
-            digest,
-            size: size_bytes,
-            imported,
-            used,
-        } = image;
-        Self {
-            name,
-            digest,
-            size_bytes,
-            imported,
-            used,
-        }
-    }
+    images: Vec<StoredImage>,
 }
 
 /// Imports, lists or removes images.
@@ -160,10 +131,9 @@ async fn import(config: &Config, file: &Path) -> Result<Vec<String>, Error> {
     imported.map_err(agent::failed)
 }
 
-async fn list(config: &Config) -> Result<Vec<Row>, Error> {
+async fn list(config: &Config) -> Result<Vec<StoredImage>, Error> {
     let listed = Box::pin(roadstead_agent::list_images(config)).await;
-    let images = listed.map_err(agent::failed)?.into_iter();
-    Ok(images.map(Row::from).collect())
+    listed.map_err(agent::failed)
 }
 
 async fn remove(config: &Config, images: &[String]) -> Result<(), Error> {
@@ -181,13 +151,13 @@ fn named(images: Vec<String>, format: Format) -> Result<(), Error> {
     }
 }
 
-fn table(images: &[Row]) -> String {
+fn table(images: &[StoredImage]) -> String {
     let yes = |is: bool| if is { "yes" } else { "no" }.to_owned();
     let rows = images.iter().map(|image| {
         [
             image.name.clone(),
             output::grid::short_digest(&image.digest),
-            output::grid::size(image.size_bytes),
+            output::grid::size(image.size),
             yes(image.used),
             yes(image.imported),
         ]

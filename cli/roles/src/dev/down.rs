@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use anyhow::Context as _;
 use roadstead_base::error::Error;
 use roadstead_base::{config, logging, output};
 
@@ -33,10 +34,8 @@ pub(super) fn run(data_dir: &Path) -> Result<(), Error> {
     let mut settings: agent::Settings = config::read_file(&record)?;
     settings.data_dir = Some(agent_dir(data_dir));
     agent::erase(&settings.resolve()?)?;
-    std::fs::remove_dir_all(data_dir).map_err(|error| {
-        let context = format!("cannot remove {}", data_dir.display());
-        Error::Daemon(anyhow::Error::from(error).context(context))
-    })?;
+    std::fs::remove_dir_all(data_dir)
+        .with_context(|| format!("cannot remove {}", data_dir.display()))?;
     drop(claim);
     output::write_line(&format!(
         "removed {} and everything that ran from it",

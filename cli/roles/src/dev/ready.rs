@@ -14,12 +14,6 @@ use roadstead_client::proto::ecs::{
 
 use super::STARTUP_TIMEOUT;
 
-/// This host's container instance.
-pub(super) struct Instance {
-    /// 32 hex digits.
-    pub(super) id: String,
-}
-
 /// Waits until the server has elected itself.
 ///
 /// # Errors
@@ -27,11 +21,8 @@ pub(super) struct Instance {
 pub(super) async fn leader(connection: &Connection) -> Result<(), Error> {
     until("the server", async || {
         let status = status(connection).await?;
-        Ok(status
-            .members
-            .iter()
-            .any(|member| member.leader == Some(true))
-            .then_some(()))
+        let mut members = status.members.iter();
+        Ok(members.any(|member| member.leader == Some(true)))
     })
     .await
 }
@@ -48,7 +39,7 @@ pub(super) async fn cluster(connection: &Connection, name: &str) -> Result<(), E
     // The server may be exiting because of a setting. Retry, so that its error is the one that the user sees.
     until("the server", async || {
         connection.call(ecs_rpc::CreateCluster, &request).await?;
-        Ok(Some(()))
+        Ok(true)
     })
     .await
 }
@@ -57,9 +48,17 @@ pub(super) async fn cluster(connection: &Connection, name: &str) -> Result<(), E
 ///
 /// # Errors
 /// Fails when that takes too long.
-pub(super) async fn instance(connection: &Connection, id: &str) -> Result<Instance, Error> {
+pub(super) async fn instance(connection: &Connection, id: &str) -> Result<(), Error> {
+    let request = DescribeContainerInstancesRequest {
+        cluster: connection.cluster.clone(),
+        container_instances: vec![id.to_owned()],
+        ..Default::default()
+    };
     until("the agent", async || {
-        connected_instance(connection, id).await
+        let call = connection.call(ecs_rpc::DescribeContainerInstances, &request);
+        let instances = call.await?.container_instances;
+        let is_connected = instances.first().and_then(|host| host.agent_connected);
+        Ok(is_connected == Some(true))
     })
     .await
 }
@@ -71,7 +70,7 @@ pub(super) async fn instance(connection: &Connection, id: &str) -> Result<Instan
 pub(super) async fn load_balancer(connection: &Connection) -> Result<(), Error> {
     until("the load balancer", async || {
         let status = status(connection).await?;
-        Ok((!status.load_balancers.is_empty()).then_some(()))
+        Ok(!status.load_balancers.is_empty())
     })
     .await
 }
@@ -85,33 +84,14 @@ async fn status(connection: &Connection) -> Result<DescribeControlPlaneResponse,
         .await
 }
 
-async fn connected_instance(connection: &Connection, id: &str) -> Result<Option<Instance>, Error> {
-    let request = DescribeContainerInstancesRequest {
-        cluster: connection.cluster.clone(),
-        container_instances: vec![id.to_owned()],
-        ..Default::default()
-    };
-    let described = connection
-        .call(ecs_rpc::DescribeContainerInstances, &request)
-        .await?;
-    let connected = described
-        .container_instances
-        .into_iter()
-        .find(|instance| instance.agent_connected == Some(true));
-    let arn = connected.and_then(|instance| instance.container_instance_arn);
-    Ok(arn.map(|arn| Instance {
-        id: arn.rsplit('/').next().unwrap_or_default().to_owned(),
-    }))
-}
-
-/// Polls `ask` until it returns a value, retrying while the server is unreachable.
-async fn until<T>(what: &str, ask: impl AsyncFn() -> Result<Option<T>, Error>) -> Result<T, Error> {
+/// Polls `is_ready` until it returns true, retrying while the server is unreachable.
+async fn until(what: &str, is_ready: impl AsyncFn() -> Result<bool, Error>) -> Result<(), Error> {
     let mut backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(250));
     let asking = async {
         loop {
-            match ask().await {
-                Ok(Some(answer)) => return Ok(answer),
-                Ok(None)
+            match is_ready().await {
+                Ok(true) => return Ok(()),
+                Ok(false)
                 | Err(Error::Unreachable(_) | Error::NotReady(_) | Error::ConnectionLost(_)) => {}
                 Err(error) => return Err(error),
             }

@@ -3,6 +3,7 @@
 use std::thread;
 use std::time::Duration;
 
+use anyhow::{Context as _, anyhow};
 use roadstead_base::error::Error;
 use roadstead_base::runtime;
 use tokio::sync::mpsc;
@@ -53,9 +54,7 @@ impl Roles {
             }
         };
         let spawned = thread::Builder::new().name(role.to_owned()).spawn(body);
-        spawned.map_err(|error| {
-            Error::Daemon(anyhow::Error::from(error).context(format!("cannot start {role}")))
-        })?;
+        spawned.with_context(|| format!("cannot start {role}"))?;
         Ok(())
     }
 }
@@ -63,16 +62,12 @@ impl Roles {
 impl RoleExits {
     /// Waits for a role to exit unexpectedly, and returns the cause.
     pub(super) async fn next(&mut self) -> Error {
-        match self.0.recv().await {
-            Some(RoleExit {
-                role,
-                outcome: Err(error),
-            }) => named(role, error),
-            Some(RoleExit {
-                role,
-                outcome: Ok(()),
-            }) => Error::Daemon(anyhow::anyhow!("{role} exited unexpectedly")),
-            None => Error::Daemon(anyhow::anyhow!("every role exited unexpectedly")),
+        let Some(RoleExit { role, outcome }) = self.0.recv().await else {
+            return anyhow!("every role exited unexpectedly").into();
+        };
+        match outcome {
+            Ok(()) => anyhow!("{role} exited unexpectedly").into(),
+            Err(error) => named(role, error),
         }
     }
 
@@ -90,7 +85,7 @@ impl RoleExits {
         };
         match tokio::time::timeout(SHUTDOWN_TIMEOUT, every).await {
             Ok(()) => first,
-            Err(_) => Err(Error::Daemon(anyhow::anyhow!("a role did not stop"))),
+            Err(_) => Err(anyhow!("a role did not stop").into()),
         }
     }
 }
@@ -107,7 +102,7 @@ mod tests {
     async fn a_role_that_fails_is_named() {
         let (roles, mut ends) = Roles::new(CancellationToken::new());
         roles
-            .start("lb", async |_stop| Err(anyhow::anyhow!("port 80 is taken")))
+            .start("lb", async |_stop| Err(anyhow!("port 80 is taken")))
             .unwrap();
         let report = ends.next().await.report().unwrap();
         assert_eq!(report, "error: lb has failed: port 80 is taken");

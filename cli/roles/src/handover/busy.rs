@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use roadstead_lb::TargetName;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, BufReader};
-use tokio::net::UnixStream;
+
 use tokio::sync::mpsc;
 
 /// The maximum line length, enough for the names of all of a host's targets.
@@ -50,22 +50,6 @@ pub(super) async fn hear(link: impl AsyncRead + Unpin, heard: mpsc::Sender<BusyR
             return;
         }
     }
-}
-
-/// Writes a line and returns whether the write succeeded.
-pub(super) async fn say(link: &UnixStream, line: &[u8]) -> bool {
-    let mut left = line;
-    while !left.is_empty() {
-        if link.writable().await.is_err() {
-            return false;
-        }
-        match link.try_write(left) {
-            Ok(written) => left = &left[written..],
-            Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => {}
-            Err(_) => return false,
-        }
-    }
-    true
 }
 
 #[cfg(test)]

@@ -1,26 +1,21 @@
 //! The final phase of a predecessor. While its requests finish, it monitors the successor, which is still its child
 //! process, and reports its busy targets.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::pin::pin;
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use roadstead_lb::{Phase, Supervisor, TargetName};
+use roadstead_lb::{Phase, Supervisor};
 use tokio::signal::unix::Signal;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 use tracing::{error, info, warn};
 
-use super::busy::{BusyReport, say};
 use super::either;
 use super::successor::Successor;
 
 /// Extra time after the limit for workers to exit and the access log to be flushed.
 const GRACE: Duration = Duration::from_secs(10);
-
-/// The timeout for writing a message to the successor.
-const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The reason that a predecessor exits immediately, dropping its in-flight requests.
 #[derive(Debug, thiserror::Error)]
@@ -70,9 +65,9 @@ impl Departure {
     async fn mind(&mut self) -> Result<(), DepartureError> {
         let mut limit = self.limits.handover + GRACE;
         let mut overdue = pin!(sleep(limit));
-        let (mut runs, mut stops, mut last_report) = (true, false, None);
+        let (mut runs, mut stops) = (true, false);
         // Tell the successor that it is now systemd's main process.
-        self.tell(None, &mut last_report).await;
+        self.successor.report(None).await;
         let mut must_hurry = false;
         loop {
             if must_hurry && !stops {
@@ -90,7 +85,7 @@ impl Departure {
                         warn!(error = &error as &dyn std::error::Error, "cannot forward the signal to the successor");
                     }
                 }
-                Some(progress) = self.handle.changed() => self.tell(progress.busy, &mut last_report).await,
+                Some(progress) = self.handle.changed() => self.successor.report(progress.busy).await,
                 ended = self.successor.ended(), if runs => {
                     let status = ended.map_err(DepartureError::Wait)?;
                     if !status.success() {
@@ -102,33 +97,5 @@ impl Departure {
                 }
             }
         }
-    }
-
-    /// Sends the busy targets to the successor if they have changed, with a short timeout.
-    async fn tell(
-        &mut self,
-        busy: Option<BTreeSet<TargetName>>,
-        last_report: &mut Option<BusyReport>,
-    ) {
-        let word = BusyReport { busy };
-        if !self.successor.hears() || last_report.as_ref() == Some(&word) {
-            return;
-        }
-        let is_sent = match word.line() {
-            Ok(line) => {
-                timeout(REPORT_TIMEOUT, say(self.successor.link(), &line)).await == Ok(true)
-            }
-            Err(error) => {
-                let error = &error as &dyn std::error::Error;
-                warn!(error, "cannot report in-flight requests");
-                false
-            }
-        };
-        if !is_sent {
-            // The successor falls back to waiting for this process to exit.
-            warn!("the successor is not receiving reports of in-flight requests");
-            self.successor.disable_reports();
-        }
-        *last_report = Some(word);
     }
 }

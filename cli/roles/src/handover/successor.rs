@@ -1,5 +1,6 @@
 //! The process that a load balancer starts to take its place.
 
+use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs::File;
 use std::net::TcpListener;
@@ -11,16 +12,21 @@ use std::{env, io};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use tokio::io::AsyncReadExt as _;
+use roadstead_lb::TargetName;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
+use tracing::warn;
 
+use super::busy::BusyReport;
 use super::inheritance::{InheritableFds, VARIABLE};
 use super::{GO, HandoverError, READY};
 
 /// How long to wait for a successor to exit after it closes its link.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The timeout for writing a report to the successor.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A running successor. Closing the link tells it that this process has no more requests.
 #[derive(Debug)]
@@ -29,7 +35,8 @@ pub(crate) struct Successor {
     link: UnixStream,
     pid: u32,
     /// False once a busy-target report has failed.
-    hears: bool,
+    receives_reports: bool,
+    last_report: Option<BusyReport>,
 }
 
 impl Successor {
@@ -65,18 +72,20 @@ impl Successor {
         }
     }
 
-    /// Returns whether the successor still receives busy-target reports.
-    pub(super) fn hears(&self) -> bool {
-        self.hears
-    }
+    /// Sends the busy targets if they have changed, with a short timeout.
+    pub(super) async fn report(&mut self, busy: Option<BTreeSet<TargetName>>) {
+        let report = BusyReport { busy };
+        if !self.receives_reports || self.last_report.as_ref() == Some(&report) {
+            return;
+        }
 
-    /// Stops sending reports to the successor.
-    pub(super) fn disable_reports(&mut self) {
-        self.hears = false;
-    }
-
-    pub(super) fn link(&self) -> &UnixStream {
-        &self.link
+        let write = async { self.link.write_all(&report.line()?).await };
+        if !matches!(timeout(REPORT_TIMEOUT, write).await, Ok(Ok(()))) {
+            // The successor falls back to waiting for this process to exit.
+            warn!("the successor is not receiving reports of in-flight requests");
+            self.receives_reports = false;
+        }
+        self.last_report = Some(report);
     }
 
     /// Tells the successor to start serving.
@@ -125,6 +134,7 @@ fn start(
         child,
         link,
         pid,
-        hears: true,
+        receives_reports: true,
+        last_report: None,
     })
 }

@@ -4,9 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use roadstead_client::proto::console::RoleFacts;
+
+use roadstead_agent::diagnostics;
 use roadstead_client::proto::maintenance::order::Kind;
-use roadstead_client::proto::maintenance::{Answer, HostCommandStatus, HostTaskDetails, Order};
+use roadstead_client::proto::maintenance::{Answer, Order};
+use roadstead_client::spawn_blocking;
 use roadstead_server::backup::store_part;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
@@ -20,13 +22,8 @@ const HEAD_START: Duration = Duration::from_millis(200);
 const MAX_FAULT_DURATION: Duration = Duration::from_mins(2);
 const MAX_TRIAL_DURATION: Duration = Duration::from_hours(1);
 
-/// The outcome of a successful command.
-enum CommandOutcome {
-    Nothing,
-    Facts(Box<RoleFacts>),
-    HostCommand(HostCommandStatus),
-    Tasks(Vec<HostTaskDetails>),
-    /// This action and the following ones run after the response is sent.
+/// An action that breaks the connection, and so runs after the response is sent.
+enum FollowUp {
     Restart,
     Crash(Duration),
     CutNetwork(Duration),
@@ -38,30 +35,21 @@ impl Maintenance {
             request_id: order.request_id,
             ..Answer::default()
         };
-        let mut done = Box::pin(self.begin_order(order.kind))
-            .await
-            .unwrap_or_else(|refusal| {
-                answer.refusal = format!("{refusal:#}");
-                CommandOutcome::Nothing
-            });
-        if let CommandOutcome::Facts(facts) = &mut done {
-            answer.facts = Some(std::mem::take(facts));
-        } else if let CommandOutcome::HostCommand(status) = &mut done {
-            answer.host_command = Some(std::mem::take(status));
-        } else if let CommandOutcome::Tasks(tasks) = &mut done {
-            answer.tasks = std::mem::take(tasks);
+        let outcome = Box::pin(self.begin_order(order.kind, &mut answer)).await;
+        if let Err(refusal) = &outcome {
+            answer.refusal = format!("{refusal:#}");
         }
         // Ignore the error if the leader has disconnected.
         drop(answers.send(answer).await);
         drop(answers);
+
+        let Ok(Some(follow_up)) = outcome else {
+            return;
+        };
         sleep(HEAD_START).await;
-        match done {
-            CommandOutcome::Nothing
-            | CommandOutcome::Facts(_)
-            | CommandOutcome::HostCommand(_)
-            | CommandOutcome::Tasks(_) => {}
-            CommandOutcome::Restart => self.restart(),
-            CommandOutcome::Crash(pause) => {
+        match follow_up {
+            FollowUp::Restart => self.restart(),
+            FollowUp::Crash(pause) => {
                 warn!(?pause, "restarting this process for a drill");
                 let Err(failure) = program::exec_installed(pause);
                 error!(
@@ -69,9 +57,9 @@ impl Maintenance {
                     "the drill failed to restart this process"
                 );
             }
-            CommandOutcome::CutNetwork(time) => {
+            FollowUp::CutNetwork(time) => {
                 warn!(?time, "isolating this host for a drill");
-                if let Err(error) = roadstead_agent::diagnostics::cut_network(time).await {
+                if let Err(error) = diagnostics::cut_network(time).await {
                     error!(
                         error = roadstead_client::with_causes(&*error),
                         "the drill cannot change the firewall"
@@ -81,93 +69,73 @@ impl Maintenance {
         }
     }
 
-    async fn begin_order(&self, kind: Option<Kind>) -> anyhow::Result<CommandOutcome> {
-        let restart_if = |restarts| {
-            if restarts {
-                CommandOutcome::Restart
-            } else {
-                CommandOutcome::Nothing
-            }
-        };
-        Ok(
-            match kind.context("its version is too old to support this command")? {
-                Kind::Inspect(inspect) => {
-                    CommandOutcome::Facts(Box::new(self.facts(&inspect).await?))
-                }
-                Kind::RenewCertificate(_) => {
-                    self.renew_now.notify_one();
-                    CommandOutcome::Nothing
-                }
-                Kind::SendProgram(part) => {
-                    self.with_programs(move |programs| programs.receive(part.offset, &part.data))
-                        .await?;
-                    CommandOutcome::Nothing
-                }
-                Kind::TryProgram(trial) => {
-                    let seconds = within(trial.seconds, MAX_TRIAL_DURATION)?.as_secs();
-                    info!(digest = trial.digest, seconds, "trying another program");
-                    self.with_programs(move |programs| {
-                        programs.begin_trial(&trial.digest, seconds)
-                    })
+    /// Executes a command, and adds its result to `answer`.
+    async fn begin_order(
+        &self,
+        kind: Option<Kind>,
+        answer: &mut Answer,
+    ) -> anyhow::Result<Option<FollowUp>> {
+        let mut follow_up = None;
+        match kind.context("its version is too old to support this command")? {
+            Kind::Inspect(inspect) => answer.facts = Some(self.facts(&inspect).await?),
+            Kind::RenewCertificate(_) => self.renew_now.notify_one(),
+            Kind::SendProgram(part) => {
+                self.with_programs(move |programs| programs.receive(part.offset, &part.data))
                     .await?;
-                    CommandOutcome::Restart
-                }
-                Kind::KeepProgram(keep) => {
-                    let was_on_trial = self
-                        .with_programs(move |programs| programs.keep(&keep.digest))
-                        .await?;
-                    // Restart to replace the process that supervised the trial. A load balancer has no such process.
-                    restart_if(was_on_trial && !matches!(self.role, Role::LoadBalancer))
-                }
-                Kind::UndoProgram(undo) => restart_if(
-                    self.with_programs(move |programs| programs.undo(&undo.digest))
-                        .await?,
-                ),
-                Kind::Crash(crash) => {
-                    ensure!(self.programs()?.trial().is_none(), "it is being upgraded");
-                    ensure!(
-                        !matches!(self.role, Role::LoadBalancer),
-                        "load balancers do not take part in drills"
-                    );
-                    CommandOutcome::Crash(within(crash.seconds, MAX_FAULT_DURATION)?)
-                }
-                Kind::KillTask(kill) => {
-                    warn!(task = kill.task_id, "a drill kills a task");
-                    Box::pin(roadstead_agent::diagnostics::kill_task(
-                        self.agent()?,
-                        &kill.task_id,
-                    ))
-                    .await
-                    .map_err(|error| anyhow!(error))?;
-                    CommandOutcome::Nothing
-                }
-                Kind::RunHostCommand(order) => {
-                    let config = self.agent()?.clone();
-                    CommandOutcome::HostCommand(
-                        roadstead_client::spawn_blocking(move || {
-                            host_command::run(&config, &order)
-                        })
-                        .await?,
-                    )
-                }
-                Kind::DescribeHostTasks(_) => {
-                    let config = self.agent()?.clone();
-                    let read = move || roadstead_agent::diagnostics::task_details(&config);
-                    let tasks = roadstead_client::spawn_blocking(read).await?;
-                    CommandOutcome::Tasks(tasks.map_err(|error| anyhow!(error))?)
-                }
-                Kind::StoreBackup(part) => {
-                    let directory = self.data_dir.clone();
-                    roadstead_client::spawn_blocking(move || store_part(&directory, &part))
-                        .await??;
-                    CommandOutcome::Nothing
-                }
-                Kind::CutNetwork(cut) => {
-                    self.agent().and(self.programs())?;
-                    CommandOutcome::CutNetwork(within(cut.seconds, MAX_FAULT_DURATION)?)
-                }
-            },
-        )
+            }
+            Kind::TryProgram(trial) => {
+                let seconds = within(trial.seconds, MAX_TRIAL_DURATION)?.as_secs();
+                info!(digest = trial.digest, seconds, "trying another program");
+                self.with_programs(move |programs| programs.begin_trial(&trial.digest, seconds))
+                    .await?;
+                follow_up = Some(FollowUp::Restart);
+            }
+            Kind::KeepProgram(keep) => {
+                let was_on_trial = self
+                    .with_programs(move |programs| programs.keep(&keep.digest))
+                    .await?;
+                // Restart to replace the process that supervised the trial. A load balancer has no such process.
+                let restarts = was_on_trial && !matches!(self.role, Role::LoadBalancer);
+                follow_up = restarts.then_some(FollowUp::Restart);
+            }
+            Kind::UndoProgram(undo) => {
+                let is_running = self.with_programs(move |programs| programs.undo(&undo.digest));
+                follow_up = is_running.await?.then_some(FollowUp::Restart);
+            }
+            Kind::Crash(crash) => {
+                ensure!(self.programs()?.trial().is_none(), "it is being upgraded");
+                ensure!(
+                    !matches!(self.role, Role::LoadBalancer),
+                    "load balancers do not take part in drills"
+                );
+                follow_up = Some(FollowUp::Crash(within(crash.seconds, MAX_FAULT_DURATION)?));
+            }
+            Kind::KillTask(kill) => {
+                warn!(task = kill.task_id, "a drill kills a task");
+                let killed = diagnostics::kill_task(self.agent()?, &kill.task_id);
+                Box::pin(killed).await.map_err(|error| anyhow!(error))?;
+            }
+            Kind::RunHostCommand(order) => {
+                let config = self.agent()?.clone();
+                let status = spawn_blocking(move || host_command::run(&config, &order));
+                answer.host_command = Some(status.await?);
+            }
+            Kind::DescribeHostTasks(_) => {
+                let config = self.agent()?.clone();
+                let tasks = spawn_blocking(move || diagnostics::task_details(&config)).await?;
+                answer.tasks = tasks.map_err(|error| anyhow!(error))?;
+            }
+            Kind::StoreBackup(part) => {
+                let directory = self.data_dir.clone();
+                spawn_blocking(move || store_part(&directory, &part)).await??;
+            }
+            Kind::CutNetwork(cut) => {
+                self.agent().and(self.programs())?;
+                let time = within(cut.seconds, MAX_FAULT_DURATION)?;
+                follow_up = Some(FollowUp::CutNetwork(time));
+            }
+        }
+        Ok(follow_up)
     }
 
     fn programs(&self) -> anyhow::Result<&Programs> {
@@ -181,7 +149,7 @@ impl Maintenance {
         work: impl FnOnce(&Programs) -> anyhow::Result<T> + Send + 'static,
     ) -> anyhow::Result<T> {
         let programs = self.programs()?.clone();
-        roadstead_client::spawn_blocking(move || work(&programs)).await?
+        spawn_blocking(move || work(&programs)).await?
     }
 
     fn agent(&self) -> anyhow::Result<&roadstead_agent::Config> {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use containerd_client::services::v1::introspection_client::IntrospectionClient;
 use containerd_client::services::v1::{Container, DeleteImageRequest, PluginsRequest};
 use oci_spec::image::Descriptor;
+use serde::Serialize;
 use tokio::time::Instant;
 use tonic::Code;
 
@@ -16,13 +17,14 @@ use super::super::sweep::COLLECT_DEADLINE;
 use super::fetch::IMPORTED;
 use super::{ImageError, ImageName, Images};
 
-/// An image in this host's containerd.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// An image in this host's containerd. `ctl image list -o json` prints these fields.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct StoredImage {
     /// The fully qualified name, such as `docker.io/library/nginx:latest`.
     pub name: String,
     pub digest: String,
     /// The total download size of the layers. A shared layer counts towards every image that uses it.
+    #[serde(rename = "sizeBytes")]
     pub size: u64,
     /// Whether the image was imported from an archive. Such images are never pulled or garbage-collected.
     pub imported: bool,
