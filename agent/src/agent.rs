@@ -28,6 +28,7 @@ use crate::network::{Network, NetworkError, TaskNetwork, peers};
 use crate::records::Records;
 use crate::runtime::RuntimeError;
 use crate::runtime::cluster_registry::{ClusterRegistry, prefetch};
+use crate::runtime::containerd::launch::open_files;
 use crate::runtime::containerd::{
     Containerd, ContainerdError, ImageError, ManagedContainerd, ManagedContainerdError,
 };
@@ -91,12 +92,11 @@ pub enum AgentError {
 /// # Errors
 /// Fails if the agent cannot start. Later failures are retried.
 pub async fn run(
-    config: Config,
+    mut config: Config,
     control_plane: ControlPlane,
     stop: CancellationToken,
 ) -> Result<(), AgentError> {
     config.check()?;
-    let mut config = config;
     crate::host::ec2::add_attributes(&mut config).await?;
     let identity = Identity::load(&config.data_dir)?;
     name::claim(&config)?;
@@ -122,7 +122,7 @@ pub async fn run(
         roadstead_client::spawn(async move { own.keep_running(&stop).await });
     }
     let network = Arc::new(Network::new(&config)?);
-    roadstead_client::spawn(keep_network(Arc::clone(&network), stop.clone()));
+    spawn_until(&stop, keep_network(Arc::clone(&network)));
     let task_network = start_task_network(&config, &network);
     let Some(task_network) = ending
         .requested
@@ -132,10 +132,7 @@ pub async fn run(
     else {
         return Ok(());
     };
-    roadstead_client::spawn(
-        stop.clone()
-            .run_until_cancelled_owned(Box::pin(task_network.run())),
-    );
+    spawn_until(&stop, Box::pin(task_network.run()));
     let container_instance = identity.container_instance_id.clone();
     let listener = Arc::new(peers::Listener::new(
         config.address,
@@ -158,10 +155,7 @@ pub async fn run(
     let runtime = Arc::new(runtime);
     let stats = Stats::new(Arc::clone(&runtime));
     let endpoint = TaskEndpoint::new(control_plane.clone(), container_instance, stats);
-    roadstead_client::spawn(
-        stop.clone()
-            .run_until_cancelled_owned(endpoint.run(network.gateway())),
-    );
+    spawn_until(&stop, endpoint.run(network.gateway()));
     let images = ImageRetention {
         images: runtime.images(),
         control_plane: control_plane.clone(),
@@ -170,9 +164,9 @@ pub async fn run(
         share: config.image_share,
         data_dir: config.data_dir.clone(),
     };
-    roadstead_client::spawn(keep_images(images, Arc::clone(&registry), stop.clone()));
+    spawn_until(&stop, keep_images(images, Arc::clone(&registry)));
     let prefetches = prefetch::run(Arc::clone(&registry), runtime.images());
-    roadstead_client::spawn(stop.clone().run_until_cancelled_owned(prefetches));
+    spawn_until(&stop, prefetches);
     let parts = HostParts {
         containerd: runtime,
         network,
@@ -182,17 +176,16 @@ pub async fn run(
     Box::pin(serve(&config, identity, parts, control_plane, &ending)).await
 }
 
-async fn keep_images(
-    images: ImageRetention,
-    registry: Arc<ClusterRegistry>,
-    stop: CancellationToken,
-) {
-    let both = async { tokio::join!(images.keep(), images.pull_spares(&registry)) };
-    stop.run_until_cancelled(both).await;
+fn spawn_until(stop: &CancellationToken, work: impl Future<Output = ()> + Send + 'static) {
+    roadstead_client::spawn(stop.clone().run_until_cancelled_owned(work));
 }
 
-async fn keep_network(network: Arc<Network>, stop: CancellationToken) {
-    if let Some(Err(error)) = stop.run_until_cancelled(network.keep()).await {
+async fn keep_images(images: ImageRetention, registry: Arc<ClusterRegistry>) {
+    tokio::join!(images.keep(), images.pull_spares(&registry));
+}
+
+async fn keep_network(network: Arc<Network>) {
+    if let Err(error) = network.keep().await {
         warn!(
             error = with_causes(&error),
             "cannot watch this host's firewall for changes; restart the agent after a change"
@@ -221,13 +214,6 @@ async fn serve(
         stop_timeout: config.stop_timeout,
         stopped_task_retention: config.stopped_task_retention,
         stopped_task_bytes: machine::share_of_disk(&config.data_dir, config.stopped_task_share),
-    };
-    let mut streams = Streams {
-        runtime: Arc::clone(runtime),
-        records: records.clone(),
-        volumes: volumes.clone(),
-        volume_host: None,
-        control_plane: control_plane.clone(),
     };
     let sampled = Arc::clone(runtime);
     let restore = Engine::restore(
@@ -263,14 +249,9 @@ async fn serve(
     let newest = reported.clone();
 
     let mut register = machine::register(config, &identity.container_instance_id);
-    register
-        .attributes
-        .extend(crate::runtime::containerd::launch::open_files::attribute(
-            config,
-        ));
-    register
-        .attributes
-        .insert(prefetch::CAPABILITY.to_owned(), String::new());
+    let attributes = &mut register.attributes;
+    attributes.extend(open_files::attribute(config));
+    attributes.insert(prefetch::CAPABILITY.to_owned(), String::new());
     let forwarding = Arc::new(Forwarding::default());
     let forward =
         Box::pin(Arc::clone(&forwarding).run(records.clone(), register.host_name.clone()));
@@ -292,12 +273,15 @@ async fn serve(
         load: watch::Sender::default().subscribe(),
         streams: open_stream,
         usage: ask_usage,
-        network: Some(Arc::clone(&host.network)),
-        registry: Some(Arc::clone(&host.registry)),
+        views: Arc::clone(&host.network.views),
+        images: host.registry.desired.clone(),
         revision: 0,
     };
     host.start_pressure_monitor(config, &mut session, disk.evictions.clone(), &ending.now);
-    streams.volume_host = Some(host.start_volume_services(config, &mut session, &ending.now));
+    let streams = Streams {
+        records: session.records.clone(),
+        host: host.start_volume_services(config, &mut session, &ending.now),
+    };
     info!(
         container_instance = session.register.container_instance_id,
         cluster = config.cluster,

@@ -26,6 +26,7 @@ use std::io;
 use std::net::{Ipv4Addr, TcpListener, UdpSocket};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use roadstead_client::with_causes;
 use tracing::warn;
@@ -36,8 +37,8 @@ use crate::subnet::Subnet;
 use crate::task::{Attachment, ContainerId, Protocol};
 use firewall::Firewall;
 use link::Links;
-pub(crate) use task_network::TaskNetwork;
-use task_network::{Interfaces, Views};
+use task_network::Interfaces;
+pub(crate) use task_network::{TaskNetwork, Views};
 
 /// The address of Amazon ECS's task metadata endpoint.
 pub(crate) const TASK_ENDPOINT: Ipv4Addr = Ipv4Addr::new(169, 254, 170, 2);
@@ -86,7 +87,7 @@ pub(crate) struct Network {
     firewall: Firewall,
     interfaces: Interfaces,
     resolver: resolver::Files,
-    pub(crate) views: Views,
+    pub(crate) views: Arc<Views>,
 }
 
 impl Network {
@@ -104,7 +105,7 @@ impl Network {
             firewall: Firewall::new(config),
             interfaces: Interfaces::for_agent(&config.name),
             resolver: resolver::Files(config.run_dir().join("network")),
-            views: Views::default(),
+            views: Arc::default(),
         })
     }
 

@@ -19,8 +19,8 @@ use roadstead_client::proto::agent::agent_instruction::Instruction;
 use roadstead_client::proto::agent::agent_message::Message;
 use roadstead_client::proto::agent::agent_session_client::AgentSessionClient;
 use roadstead_client::proto::agent::{
-    AgentMessage, DesiredTask, DesiredTasks, Heartbeat, KnownTasks, NetworkView, OpenStream,
-    Register, TaskReport,
+    AgentMessage, DesiredImages, DesiredTask, DesiredTasks, Heartbeat, KnownTasks, NetworkView,
+    OpenStream, Register, TaskReport,
 };
 use roadstead_client::{Backoff, ConnectError, ControlPlane, with_causes};
 use tokio::sync::{Semaphore, mpsc, watch};
@@ -34,9 +34,9 @@ use tracing::{debug, error, info, warn};
 use crate::config::MAX_MESSAGE_SIZE;
 use crate::host::identity::{Identity, IdentityError};
 use crate::logs::forwarding::Forwarding;
-use crate::network::Network;
+use crate::network::Views;
 use crate::records::Records;
-use crate::runtime::cluster_registry::ClusterRegistry;
+
 use crate::runtime::gpu;
 use crate::runtime::secrets::Secrets;
 use crate::task::Desired;
@@ -94,9 +94,9 @@ pub(crate) struct Session {
     /// Requests for this host's resource usage.
     pub(crate) usage: mpsc::Sender<usage::PendingUsageRequest>,
     /// Absent with a runtime that has no network.
-    pub(crate) network: Option<Arc<Network>>,
+    pub(crate) views: Arc<Views>,
     /// Absent with a runtime that pulls nothing.
-    pub(crate) registry: Option<Arc<ClusterRegistry>>,
+    pub(crate) images: watch::Sender<Option<DesiredImages>>,
     /// The latest accepted revision of the desired set.
     pub(crate) revision: u64,
 }
@@ -133,10 +133,8 @@ impl Session {
     async fn once(&mut self, backoff: &mut Backoff) -> Result<(), SessionError> {
         let (channel, server) = self.control_plane.connect_with_endpoint().await?;
         let (send, receive) = mpsc::channel(QUEUE);
-        let mut reports = self.network.as_ref().map(|network| network.views.reports());
-        let network = reports
-            .as_mut()
-            .map(|receiver| receiver.borrow_and_update().clone());
+        let mut reports = self.views.reports();
+        let network = Some(reports.borrow_and_update().clone());
         self.gpus.refresh().await;
         let register = Register {
             gpu_ids: self.gpus.ids().to_vec(),
@@ -182,11 +180,11 @@ impl Session {
                     say(&send, Message::VolumeJobs(reports)).await?;
                 }
                 () = heartbeat.due() => {
-                    let changed = reports.as_mut().filter(|receiver| receiver.has_changed().unwrap_or(false));
+                    let has_changed = reports.has_changed().unwrap_or(false);
                     let heartbeat = Heartbeat {
                         leaving: self.leaving.is_cancelled(),
                         end_notice: self.end_notice.borrow().clone(),
-                        network: changed.map(|receiver| receiver.borrow_and_update().clone()),
+                        network: has_changed.then(|| reports.borrow_and_update().clone()),
                         disk_pressure: *self.disk_pressure.borrow(),
                         load: Some(*self.load.borrow()),
                     };
@@ -268,11 +266,8 @@ impl Session {
         if !removed.is_empty() {
             roadstead_client::spawn(async move { volumes.remove(&removed).await });
         }
-        if let Some(registry) = &self.registry {
-            registry
-                .desired
-                .send_replace(Some(set.images.unwrap_or_default()));
-        }
+        let images = set.images.unwrap_or_default();
+        self.images.send_replace(Some(images));
         self.volume_jobs.desired.send_replace(Some(desired_volumes));
         self.secrets.take(&mut set.tasks);
         self.desired.send_replace(Some(Arc::new(set.tasks)));
@@ -282,10 +277,8 @@ impl Session {
     /// Accepts a task network view, unless it is from another control plane. That error is logged for the task set that
     /// follows.
     fn take_view(&mut self, view: NetworkView) -> Result<(), IdentityError> {
-        if let Some(network) = &self.network
-            && self.identity.belongs_to(&view.control_plane_id)?
-        {
-            network.views.want(view);
+        if self.identity.belongs_to(&view.control_plane_id)? {
+            self.views.want(view);
         }
         Ok(())
     }
@@ -306,19 +299,12 @@ impl Session {
             window,
         };
         let permit = Arc::clone(logs).try_acquire_owned();
-        let over = over.clone();
-        roadstead_client::spawn(async move {
-            let pushed = async {
-                match permit {
-                    Ok(_permit) => push.run().await,
-                    Err(_) => push.refuse("too many logs are being read").await,
-                }
-            };
-            tokio::select! {
-                () = pushed => {}
-                () = over.cancelled() => {}
+        roadstead_client::spawn(over.clone().run_until_cancelled_owned(async move {
+            match permit {
+                Ok(_permit) => push.run().await,
+                Err(_) => push.refuse("too many logs are being read").await,
             }
-        });
+        }));
     }
 }
 

@@ -8,6 +8,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 use tonic::service::interceptor::InterceptedService;
 
+use super::spawn_until;
 use crate::engine::disk::Eviction;
 use crate::engine::pressure;
 use crate::network::{Network, peers};
@@ -42,7 +43,7 @@ impl HostParts {
             load: watch::Sender::default(),
         };
         session.load = monitor.load.subscribe();
-        roadstead_client::spawn(stop.clone().run_until_cancelled_owned(monitor.run()));
+        spawn_until(stop, monitor.run());
     }
 
     pub(super) fn start_volume_services(
@@ -83,7 +84,7 @@ impl HostParts {
             Fencing::load(config.run_dir().join("leases.json")),
             host.channels.desired.subscribe(),
         );
-        roadstead_client::spawn(stop.clone().run_until_cancelled_owned(async move {
+        spawn_until(stop, async move {
             tokio::join!(
                 jobs.run(&self.listener),
                 fencing.enforce(
@@ -94,7 +95,7 @@ impl HostParts {
                 ),
                 fencing.renew(&host.control_plane, &host.container_instance_id)
             );
-        }));
+        });
         for_streams
     }
 }

@@ -46,7 +46,7 @@ use probes::Probes;
 use routes::Routes;
 use topology::{Host, Topology};
 use views::AppliedView;
-pub(super) use views::Views;
+pub(crate) use views::Views;
 use wireguard::WireGuard;
 
 /// Resync periodically: other programs change routes, and an interface loses its routes when it goes down.

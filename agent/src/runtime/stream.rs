@@ -6,21 +6,8 @@ use tokio::sync::mpsc;
 /// The maximum payload of one message, in bytes.
 pub(crate) const CHUNK: usize = 32 << 10;
 
-/// Receives messages from a client.
-#[derive(Debug)]
-pub struct Incoming(pub(crate) mpsc::Receiver<to_agent::Message>);
-
-impl Incoming {
-    /// Returns the next message, or `None` if the client has disconnected.
-    pub async fn next(&mut self) -> Option<to_agent::Message> {
-        self.0.recv().await
-    }
-
-    /// Blocking version of `next`.
-    pub(crate) fn next_blocking(&mut self) -> Option<to_agent::Message> {
-        self.0.blocking_recv()
-    }
-}
+/// Receives messages from a client, until it disconnects.
+pub(crate) type Incoming = mpsc::Receiver<to_agent::Message>;
 
 /// Sends messages to a client. Clones share the stream.
 #[derive(Debug, Clone)]

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use futures_util::future::OptionFuture;
 use roadstead_client::proto::agent::NetworkReport;
 use roadstead_client::tick::Ticks;
 use tokio::sync::watch;
@@ -13,13 +12,13 @@ const INTERVAL: Duration = Duration::from_millis(500);
 #[derive(Debug)]
 pub(super) struct Heartbeats {
     ticks: Ticks,
-    reports: Option<watch::Receiver<NetworkReport>>,
+    reports: watch::Receiver<NetworkReport>,
     /// The time of the view that the last heartbeat has confirmed.
     confirmed: Option<i64>,
 }
 
 impl Heartbeats {
-    pub(super) fn new(reports: Option<watch::Receiver<NetworkReport>>) -> Self {
+    pub(super) fn new(reports: watch::Receiver<NetworkReport>) -> Self {
         Self {
             ticks: Ticks::new(INTERVAL),
             reports,
@@ -30,21 +29,14 @@ impl Heartbeats {
     /// This is cancel safe.
     pub(super) async fn due(&mut self) {
         let confirmed = self.confirmed;
-        let applied = OptionFuture::from(self.reports.as_mut().map(async |reports| {
-            reports
-                .wait_for(|report| Some(report.issued_at) != confirmed)
-                .await
-                .is_ok()
-        }));
+        let is_new = |report: &NetworkReport| Some(report.issued_at) != confirmed;
+        let applied = async { self.reports.wait_for(is_new).await.is_ok() };
         tokio::select! {
             biased;
             () = self.ticks.tick() => {}
-            Some(true) = applied => {}
+            true = applied => {}
         }
-        self.confirmed = self
-            .reports
-            .as_ref()
-            .map(|reports| reports.borrow().issued_at);
+        self.confirmed = Some(self.reports.borrow().issued_at);
     }
 }
 
@@ -57,7 +49,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn only_an_applied_view_is_reported_before_the_next_tick() {
         let (report, reports) = watch::channel(NetworkReport::default());
-        let (start, mut heartbeats) = (Instant::now(), Heartbeats::new(Some(reports)));
+        let (start, mut heartbeats) = (Instant::now(), Heartbeats::new(reports));
         heartbeats.due().await;
 
         report.send_modify(|report| report.issued_at = 7);

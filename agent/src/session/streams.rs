@@ -15,7 +15,7 @@ use roadstead_client::proto::agent::OpenStream;
 use roadstead_client::proto::agent::agent_session_client::AgentSessionClient;
 use roadstead_client::proto::stream::purpose::Purpose;
 use roadstead_client::proto::stream::{End, ToAgent, to_agent, to_client};
-use roadstead_client::{ControlPlane, with_causes};
+use roadstead_client::with_causes;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
@@ -27,10 +27,10 @@ use tracing::{debug, info, warn};
 use crate::file::FileError;
 use crate::records::Records;
 use crate::runtime::Runtime as _;
-use crate::runtime::containerd::Containerd;
+
 use crate::runtime::stream::{Incoming, Outgoing, failed};
 use crate::task::{ContainerId, TaskId};
-use crate::volumes::Volumes;
+use crate::volume_jobs::Host;
 
 /// The maximum number of concurrent streams on this host.
 const MAX_STREAMS: usize = 128;
@@ -46,12 +46,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 /// Opens streams when the control plane asks for them.
 #[derive(Debug)]
 pub(crate) struct Streams {
-    pub(crate) runtime: Arc<Containerd>,
     pub(crate) records: Records,
-    pub(crate) volumes: Volumes,
-    /// `None` with a runtime that cannot pause tasks.
-    pub(crate) volume_host: Option<Arc<crate::volume_jobs::Host>>,
-    pub(crate) control_plane: ControlPlane,
+    pub(crate) host: Arc<Host>,
 }
 
 impl Streams {
@@ -91,7 +87,7 @@ impl Streams {
             // The queue is empty, so this cannot block.
             let join = to_client::Message::Join(request.stream_id.clone());
             let _ = client.send(join).await;
-            let channel = self.control_plane.connect().await;
+            let channel = self.host.control_plane.connect().await;
             let channel = channel.map_err(|error| with_causes(&error))?;
             let mut session = AgentSessionClient::new(channel);
             let joined = session.join_stream(ReceiverStream::new(sent)).await;
@@ -109,8 +105,9 @@ impl Streams {
                     "{MAX_STREAMS} commands, copies and forwarded connections are open on this host already; end some first"
                 ))
             } else {
-                self.serve(request, Incoming(incoming), client.clone(), stop)
-                    .await
+                let (Ok(end) | Err(end)) =
+                    self.serve(request, incoming, client.clone(), stop).await;
+                end
             };
             // Ignore a disconnected client.
             let _ = client.send(to_client::Message::End(end)).await;
@@ -145,45 +142,29 @@ impl Streams {
         }
     }
 
+    /// Returns the stream's final message, as an error if the stream cannot begin.
     async fn serve(
         &self,
         request: OpenStream,
         incoming: Incoming,
         client: Outgoing,
         stop: &CancellationToken,
-    ) -> End {
-        let Some(purpose) = request.purpose.clone().and_then(|wrapper| wrapper.purpose) else {
-            return failed("the agent of this host is older than the server and cannot do that");
-        };
+    ) -> Result<End, End> {
+        let purpose = request.purpose.clone().and_then(|wrapper| wrapper.purpose);
+        let too_old = "the agent of this host is older than the server and cannot do that";
+        let runtime = &self.host.containerd;
         let (task, container, caller) = (&request.task_id, &request.container, &request.caller);
-        match purpose {
-            Purpose::ReadVolume(volume) => {
-                volume::read(
-                    &self.volumes,
-                    self.volume_host.clone(),
-                    &volume,
-                    client,
-                    stop,
-                )
-                .await
-            }
+        Ok(match purpose.ok_or_else(|| failed(too_old))? {
+            Purpose::ReadVolume(volume) => volume::read(&self.host, volume, client, stop).await,
             Purpose::WriteVolume(volume) => {
-                volume::write(&self.volumes, &volume, incoming, client, stop).await
+                volume::write(&self.host.volumes, &volume, incoming, client, stop).await
             }
-            Purpose::InspectImage(image) => {
-                image::inspect(&self.runtime, &image.name, client).await
-            }
+            Purpose::InspectImage(image) => image::inspect(runtime, &image.name, client).await,
             Purpose::Execute(execute) => {
-                let id = match self.find(&request).await {
-                    Ok(id) => id,
-                    Err(end) => return end,
-                };
+                let id = self.find(&request).await?;
                 info!(caller, task, container, command = ?execute.command, "a command is run");
-                let ended = Box::pin(
-                    self.runtime
-                        .run_command(&id, &execute, incoming, client, stop),
-                )
-                .await;
+                let command = runtime.run_command(&id, &execute, incoming, client, stop);
+                let ended = Box::pin(command).await;
                 let end = ended.unwrap_or_else(|error| failed(with_causes(&error)));
                 info!(
                     caller,
@@ -202,17 +183,13 @@ impl Streams {
                     port = connect.port,
                     "a port is connected"
                 );
-                match self.process(&request).await {
-                    Ok(process) => connect::run(process, &connect, incoming, client, stop).await,
-                    Err(end) => end,
-                }
+                let process = self.process(&request).await?;
+                connect::run(process, &connect, incoming, client, stop).await
             }
             Purpose::ReadFiles(files) => {
                 info!(caller, task, container, path = files.path, "files are read");
-                match self.process(&request).await {
-                    Ok(process) => files::read(process, files, client, stop).await,
-                    Err(end) => end,
-                }
+                let process = self.process(&request).await?;
+                files::read(process, files, client, stop).await
             }
             Purpose::WriteFiles(files) => {
                 info!(
@@ -222,18 +199,16 @@ impl Streams {
                     path = files.path,
                     "files are written"
                 );
-                match self.process(&request).await {
-                    Ok(process) => files::write(process, files, incoming, client, stop).await,
-                    Err(end) => end,
-                }
+                let process = self.process(&request).await?;
+                files::write(process, files, incoming, client, stop).await
             }
-        }
+        })
     }
 
     /// Returns the PID of a running container's main process.
     async fn process(&self, request: &OpenStream) -> Result<u32, End> {
         let id = self.find(request).await?;
-        match self.runtime.process_id(&id).await {
+        match self.host.containerd.process_id(&id).await {
             Ok(Some(process)) => Ok(process),
             Ok(None) => Err(failed("the container is not running")),
             Err(error) => Err(failed(with_causes(&error))),

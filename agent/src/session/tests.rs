@@ -28,8 +28,8 @@ fn session(directory: &std::path::Path) -> Session {
         usage: mpsc::channel(1).0,
         revision: 0,
         volume_jobs: Default::default(),
-        network: None,
-        registry: None,
+        views: Arc::default(),
+        images: watch::Sender::default(),
     }
 }
 

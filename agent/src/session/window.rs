@@ -14,20 +14,18 @@ pub(super) struct Windows(BTreeMap<String, Weak<Semaphore>>);
 /// One log's send window.
 #[derive(Debug)]
 pub(super) struct Window {
-    /// In bytes; `None` where the control plane sets no limit.
-    left: Option<Arc<Semaphore>>,
+    /// In bytes.
+    left: Arc<Semaphore>,
     size: u32,
 }
 
 impl Windows {
     pub(super) fn open(&mut self, request: &OpenLogs) -> Window {
         let size = request.window;
-        let left = (size > 0).then(|| Arc::new(Semaphore::new(size as usize)));
+        let left = Arc::new(Semaphore::new(size as usize));
         self.0.retain(|_, window| window.strong_count() > 0);
-        if let Some(left) = &left {
-            let window = Arc::downgrade(left);
-            self.0.insert(request.request_id.clone(), window);
-        }
+        let window = Arc::downgrade(&left);
+        self.0.insert(request.request_id.clone(), window);
         Window { left, size }
     }
 
@@ -43,12 +41,10 @@ impl Windows {
 impl Window {
     /// Waits until a line may be sent.
     pub(super) async fn wait_for(&self, text: &str) {
-        if let Some(left) = &self.left {
-            let size = container_log::in_flight_size(text).min(self.size);
-            // The semaphore is never closed.
-            if let Ok(room) = left.acquire_many(size).await {
-                room.forget();
-            }
+        let size = container_log::in_flight_size(text).min(self.size);
+        // The semaphore is never closed.
+        if let Ok(room) = self.left.acquire_many(size).await {
+            room.forget();
         }
     }
 }

@@ -26,7 +26,8 @@ impl TemporarySnapshot {
             generation: volume.generation,
             ..VolumeJobPart::default()
         }];
-        if volume.max_pause_ms == 0 || snapshot::writers(host, &parts)?.is_empty() {
+        if !volume.in_use || volume.max_pause_ms == 0 || snapshot::writers(host, &parts)?.is_empty()
+        {
             return Ok(None);
         }
 

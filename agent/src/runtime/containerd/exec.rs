@@ -191,7 +191,7 @@ impl Containerd {
             Some(path) => pipes::writer(&path).await,
             None => None,
         };
-        while let Some(message) = client.next().await {
+        while let Some(message) = client.recv().await {
             match message {
                 FromThere::Data(data) => {
                     // A command need not read its input.

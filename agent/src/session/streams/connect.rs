@@ -69,7 +69,7 @@ async fn receive(mut port: OwnedReadHalf, client: &Outgoing) -> Result<(), Gone>
 
 async fn send(mut client: Incoming, mut port: OwnedWriteHalf) -> Result<(), Gone> {
     loop {
-        match client.next().await {
+        match client.recv().await {
             Some(FromThere::Data(data)) => port.write_all(&data).await.map_err(|_| Gone)?,
             Some(FromThere::EndOfData(_)) => return port.shutdown().await.map_err(|_| Gone),
             Some(FromThere::Open(_) | FromThere::TerminalSize(_)) => {}

@@ -12,10 +12,11 @@ use roadstead_client::proto::stream::to_agent::Message as FromThere;
 use roadstead_client::proto::stream::to_client::Message;
 use roadstead_client::proto::stream::{End, ReadFiles, WriteFiles};
 use roadstead_client::with_causes;
-use tokio::sync::oneshot;
+
 use tokio_util::sync::CancellationToken;
 
 use crate::runtime::stream::{CHUNK, Incoming, Outgoing, failed};
+use crate::thread;
 use crate::volume_jobs::temporary::TemporarySnapshot;
 use root::Root;
 
@@ -79,29 +80,16 @@ pub(super) async fn carry_out(
     client: Outgoing,
     stop: &CancellationToken,
 ) -> End {
-    let (send, receive) = oneshot::channel();
-    let thread = std::thread::Builder::new().name("files".to_owned());
     let warned = client.clone();
-    let run = move || {
-        let done = work().map(|warnings| send_warnings(&warnings, &warned));
-        // The stream stays open for as long as any clone exists.
-        drop(warned);
-        // The receiver is gone if the client has disconnected.
-        drop(send.send(done));
-    };
-    if let Err(error) = thread.spawn(run) {
-        return failed(format!(
-            "the agent cannot start a thread for the transfer: {error}"
-        ));
-    }
+    let run = move || work().map(|warnings| send_warnings(&warnings, &warned));
     tokio::select! {
-        done = receive => match done {
+        done = thread::dedicated("files", run) => match done {
             Ok(Ok(())) => End {
                 exit_code: Some(0),
                 failure: None,
             },
             Ok(Err(error)) => failed(with_causes(&error)),
-            Err(_) => failed("the agent aborted the transfer"),
+            Err(error) => failed(format!("the agent aborted the transfer: {error}")),
         },
         () = client.gone() => End::default(),
         () = stop.cancelled() => failed("the host's agent is stopping"),
@@ -155,7 +143,7 @@ impl Archive {
 impl Read for Archive {
     fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
         while self.read == self.rest.len() && !self.ended {
-            match self.client.next_blocking() {
+            match self.client.blocking_recv() {
                 Some(FromThere::Data(data)) => (self.rest, self.read) = (data, 0),
                 Some(FromThere::EndOfData(_)) => self.ended = true,
                 Some(FromThere::Open(_) | FromThere::TerminalSize(_)) => {}

@@ -24,23 +24,19 @@ use crate::volumes::{Volumes, is_name};
 
 /// Sends all files of a volume.
 pub(super) async fn read(
-    volumes: &Volumes,
-    host: Option<Arc<Host>>,
-    volume: &ReadVolume,
+    host: &Arc<Host>,
+    volume: ReadVolume,
     client: Outgoing,
     stop: &CancellationToken,
 ) -> End {
-    let directory = volumes.shared(&volume.name, volume.generation);
+    let directory = host.volumes.shared(&volume.name, volume.generation);
     if !is_name(&volume.name) || !directory.exists() {
         let name = &volume.name;
         return failed(format!("this host has no files of volume {name} yet"));
     }
 
-    let volume = volume.clone();
-    let take_snapshot = move || match host.filter(|_| volume.in_use) {
-        Some(host) => TemporarySnapshot::take(&host, &volume),
-        None => Ok(None),
-    };
+    let host = Arc::clone(host);
+    let take_snapshot = move || TemporarySnapshot::take(&host, &volume);
     files::read_directory(directory, take_snapshot, client, stop).await
 }
 
