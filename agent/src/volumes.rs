@@ -23,6 +23,7 @@ use roadstead_client::with_causes;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
+use crate::file::if_exists;
 use crate::task::{ContainerId, Definition, Task, TaskId};
 
 /// A volume mounted in a container.
@@ -384,12 +385,9 @@ pub(crate) fn is_name(name: &str) -> bool {
 }
 
 pub(crate) async fn remove(directory: &Path) {
-    match tokio::fs::remove_dir_all(directory).await {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            let path = directory.display();
-            warn!(%path, error = with_causes(&error), "cannot remove the files of a volume");
-        }
-        Ok(()) | Err(_) => {}
+    if let Err(error) = if_exists(tokio::fs::remove_dir_all(directory).await) {
+        let path = directory.display();
+        warn!(%path, error = with_causes(&error), "cannot remove the files of a volume");
     }
 }
 

@@ -28,15 +28,12 @@ pub(crate) fn of(error: &RuntimeError) -> String {
                 in_minutes(*waited)
             ),
         ),
-        RuntimeError::Unavailable(cause) | RuntimeError::Restore(cause) => {
-            ("DockerStateError", with_causes(&**cause))
-        }
-        RuntimeError::Operate { cause, .. } => ("DockerStateError", with_causes(&**cause)),
+        RuntimeError::Unavailable(cause)
+        | RuntimeError::Restore(cause)
+        | RuntimeError::Operate { cause, .. } => ("DockerStateError", with_causes(&**cause)),
     };
     let mut reason = format!("{name}: {detail}");
-    if reason.len() > MAX_REASON_LENGTH {
-        reason.truncate(reason.floor_char_boundary(MAX_REASON_LENGTH));
-    }
+    reason.truncate(reason.floor_char_boundary(MAX_REASON_LENGTH));
     reason
 }
 

@@ -268,12 +268,7 @@ impl Runtime for Containerd {
         for id in ids {
             // Preserve the namespaces of unexpected containers too.
             places.entry(id.clone()).or_default();
-            let state = match states.get(&id) {
-                Some(Status::Created | Status::Unknown) | None => ContainerProgress::Prepared,
-                Some(Status::Running | Status::Stopped | Status::Paused | Status::Pausing) => {
-                    ContainerProgress::Begun
-                }
-            };
+            let state = process::progress(states.get(&id).copied());
             found.insert(id, state);
         }
         let restored = self.network.restore(&places).await;

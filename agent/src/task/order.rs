@@ -77,10 +77,7 @@ impl Task {
         if self.containers[container].phase != Phase::Running || !self.is_awaited(container) {
             return None;
         }
-        let age = now
-            .wall
-            .saturating_sub(self.containers[container].started_at);
-        let age = Duration::from_millis(age.try_into().unwrap_or(0));
+        let age = now.since(self.containers[container].started_at);
         Some(now.monotonic + timeout.saturating_sub(age))
     }
 

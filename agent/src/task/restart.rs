@@ -15,8 +15,7 @@ impl Container {
         };
         let period = policy.restart_attempt_period.unwrap_or(ATTEMPT_PERIOD);
         let period = Duration::from_secs(period.try_into().unwrap_or(0));
-        let ran = now.wall.saturating_sub(self.started_at);
-        let ran = Duration::from_millis(ran.try_into().unwrap_or(0));
+        let ran = now.since(self.started_at);
         policy.enabled == Some(true) && !policy.ignored_exit_codes.contains(&code) && ran >= period
     }
 }

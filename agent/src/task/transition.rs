@@ -31,6 +31,13 @@ pub(crate) struct Now {
     pub monotonic: Instant,
 }
 
+impl Now {
+    /// Returns the time since a wall-clock time, or zero if the clock has been set back past it.
+    pub(crate) fn since(self, wall: i64) -> Duration {
+        Duration::from_millis(u64::try_from(self.wall.saturating_sub(wall)).unwrap_or(0))
+    }
+}
+
 impl Task {
     /// Admits a task that the agent has not seen before.
     ///
@@ -281,8 +288,7 @@ impl Task {
                 }
                 Phase::Launching => container.phase = Phase::Pending,
                 Phase::Running => {
-                    let age = now.wall.saturating_sub(container.started_at);
-                    let age = Duration::from_millis(u64::try_from(age).unwrap_or(0));
+                    let age = now.since(container.started_at);
                     if let Some(health) = container.health.as_mut() {
                         health.resume(now.monotonic, age);
                     }

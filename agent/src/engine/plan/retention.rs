@@ -31,20 +31,13 @@ pub(super) fn forget(
     for (newer, task) in removed.into_iter().enumerate() {
         logs += task.containers.len() as u64;
         let left = if newer < MAX_STOPPED_TASKS && logs * MAX_LOG_SIZE <= bytes {
-            retention.saturating_sub(age(task, now))
+            retention.saturating_sub(now.since(task.times.stopped_at))
         } else {
             Duration::ZERO
         };
         let task = task.definition.id.clone();
         plan.at(now.monotonic + left, now.monotonic, Action::Forget { task });
     }
-}
-
-/// Uses the wall clock, because the task may have stopped before this agent started. Setting the clock back delays
-/// deletion.
-fn age(task: &Task, now: Now) -> Duration {
-    let milliseconds = now.wall.saturating_sub(task.times.stopped_at);
-    Duration::from_millis(u64::try_from(milliseconds).unwrap_or(0))
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 //! timeouts and an unreachable containerd.
 
 use std::error::Error;
+use std::iter::successors;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -89,14 +90,7 @@ impl From<Status> for ContainerdError {
 
 /// Returns whether the client-side deadline expired, which tonic reports as `Cancelled`.
 fn is_own_deadline(status: &Status) -> bool {
-    let mut cause = status.source();
-    while let Some(error) = cause {
-        if error.is::<TimeoutExpired>() {
-            return true;
-        }
-        cause = error.source();
-    }
-    false
+    successors(status.source(), |&error| error.source()).any(|error| error.is::<TimeoutExpired>())
 }
 
 /// Unwraps a gRPC response.
@@ -173,8 +167,7 @@ impl Client {
 
     /// Returns containerd's version. Also serves as a liveness check.
     pub(super) async fn version(&self) -> Result<String, ContainerdError> {
-        let mut request = self.request(());
-        request.set_timeout(CONNECT_DEADLINE);
+        let request = self.long((), CONNECT_DEADLINE);
         let version = VersionClient::new(self.channel()).version(request).await;
         Ok(answer(version)?.version)
     }
@@ -220,9 +213,7 @@ impl Client {
 
     /// Builds a request with the default timeout.
     pub(super) fn request<T>(&self, message: T) -> Request<T> {
-        let mut request = self.endless(message);
-        request.set_timeout(DEADLINE);
-        request
+        self.long(message, DEADLINE)
     }
 
     /// Builds a request that times out after `limit`.

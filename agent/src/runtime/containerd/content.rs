@@ -89,10 +89,12 @@ impl Client {
         let mut content = ContentClient::new(self.channel());
         let (send, receive) = mpsc::channel(QUEUE);
         let request = self.long(ReceiverStream::new(receive), WRITE_DEADLINE);
-        let (fed, committed) = tokio::join!(
-            feed(send, &reference, blob, labels, chunks),
-            drain(content.write(Self::leased(request, lease)))
-        );
+        let write = async {
+            let mut responses = answer(content.write(Self::leased(request, lease)).await)?;
+            while responses.message().await?.is_some() {}
+            Ok::<_, ContainerdError>(())
+        };
+        let (fed, committed) = tokio::join!(feed(send, &reference, blob, labels, chunks), write);
         if fed.is_err() {
             // The lease may outlast this attempt. If this fails, the data goes when the lease ends.
             let abort = self.request(AbortRequest { r#ref: reference });
@@ -146,21 +148,5 @@ async fn feed(
     commit.labels = labels;
     // If the receiver was dropped, the response carries the error.
     let _ = send.send(commit).await;
-    Ok(())
-}
-
-async fn drain<S>(answers: S) -> Result<(), ContainerdError>
-where
-    S: Future<
-        Output = Result<
-            tonic::Response<
-                tonic::Streaming<containerd_client::services::v1::WriteContentResponse>,
-            >,
-            tonic::Status,
-        >,
-    >,
-{
-    let mut answers = answers.await?.into_inner();
-    while answers.message().await?.is_some() {}
     Ok(())
 }

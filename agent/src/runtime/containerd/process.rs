@@ -49,12 +49,7 @@ impl Containerd {
         &self,
         id: &ContainerId,
     ) -> Result<ContainerProgress, ContainerdError> {
-        Ok(match self.process(id).await? {
-            Some((Status::Created | Status::Unknown, _)) | None => ContainerProgress::Prepared,
-            Some((Status::Running | Status::Stopped | Status::Paused | Status::Pausing, _)) => {
-                ContainerProgress::Begun
-            }
-        })
+        Ok(progress(self.process(id).await?.map(|(status, _)| status)))
     }
 
     /// Sends a signal. Succeeds if the process has already exited.
@@ -132,6 +127,16 @@ impl Containerd {
         Exit::Code {
             code,
             out_of_memory: self.cgroups.out_of_memory(id).filter(|_| code == KILLED),
+        }
+    }
+}
+
+/// Returns how far a container has come, from the status of its containerd task.
+pub(super) fn progress(status: Option<Status>) -> ContainerProgress {
+    match status {
+        Some(Status::Created | Status::Unknown) | None => ContainerProgress::Prepared,
+        Some(Status::Running | Status::Stopped | Status::Paused | Status::Pausing) => {
+            ContainerProgress::Begun
         }
     }
 }
