@@ -101,7 +101,6 @@ pub enum ConfigError {
         "name `{0}` must begin with a letter and have at most {MAX_NAME_LENGTH} of a-z, 0-9 and `-`"
     )]
     Name(String),
-
     #[error("process_limit: `{0}` must be between 1 and {MAX_PROCESS_LIMIT}")]
     ProcessLimit(u32),
     #[error("insecure_registries: `{0}` must be HOST or HOST:PORT, as in the names of its images")]

@@ -36,7 +36,6 @@ use crate::host::identity::{Identity, IdentityError};
 use crate::logs::forwarding::Forwarding;
 use crate::network::Views;
 use crate::records::Records;
-
 use crate::runtime::gpu;
 use crate::runtime::secrets::Secrets;
 use crate::task::Desired;
@@ -93,9 +92,9 @@ pub(crate) struct Session {
     pub(crate) streams: mpsc::Sender<OpenStream>,
     /// Requests for this host's resource usage.
     pub(crate) usage: mpsc::Sender<usage::PendingUsageRequest>,
-    /// Absent with a runtime that has no network.
+    /// The task network's desired view and its report.
     pub(crate) views: Arc<Views>,
-    /// Absent with a runtime that pulls nothing.
+    /// The registries and prefetches of the desired set.
     pub(crate) images: watch::Sender<Option<DesiredImages>>,
     /// The latest accepted revision of the desired set.
     pub(crate) revision: u64,

@@ -27,7 +27,6 @@ use tracing::{debug, info, warn};
 use crate::file::FileError;
 use crate::records::Records;
 use crate::runtime::Runtime as _;
-
 use crate::runtime::stream::{Incoming, Outgoing, failed};
 use crate::task::{ContainerId, TaskId};
 use crate::volume_jobs::Host;

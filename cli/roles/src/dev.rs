@@ -384,7 +384,6 @@ mod tests {
     #[test]
     fn the_welcome_lists_the_running_roles_and_next_steps() {
         let endpoint = "unix:/data/server.sock".parse().unwrap();
-
         let welcome = welcome(Path::new("/data"), &endpoint, "dev", "127.0.0.1", "0af1");
         expect![[r#"
             Roadstead is up.

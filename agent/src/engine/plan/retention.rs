@@ -31,6 +31,7 @@ pub(super) fn forget(
     for (newer, task) in removed.into_iter().enumerate() {
         logs += task.containers.len() as u64;
         let left = if newer < MAX_STOPPED_TASKS && logs * MAX_LOG_SIZE <= bytes {
+            // Uses the wall clock, because the task may have stopped before this agent started.
             retention.saturating_sub(now.since(task.times.stopped_at))
         } else {
             Duration::ZERO

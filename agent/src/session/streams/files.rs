@@ -12,7 +12,6 @@ use roadstead_client::proto::stream::to_agent::Message as FromThere;
 use roadstead_client::proto::stream::to_client::Message;
 use roadstead_client::proto::stream::{End, ReadFiles, WriteFiles};
 use roadstead_client::with_causes;
-
 use tokio_util::sync::CancellationToken;
 
 use crate::runtime::stream::{CHUNK, Incoming, Outgoing, failed};

@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use roadstead_lb::TargetName;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, BufReader};
-
 use tokio::sync::mpsc;
 
 /// The maximum line length, enough for the names of all of a host's targets.

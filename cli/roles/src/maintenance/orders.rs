@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-
 use roadstead_agent::diagnostics;
 use roadstead_client::proto::maintenance::order::Kind;
 use roadstead_client::proto::maintenance::{Answer, Order};
