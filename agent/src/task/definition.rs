@@ -118,8 +118,6 @@ pub struct Definition {
 pub(crate) enum DefinitionError {
     #[error("task id `{0}` is not made of letters and digits")]
     Id(String),
-    #[error("task {task} has the network mode `{mode}`, which this agent does not know")]
-    NetworkMode { task: TaskId, mode: String },
     #[error("task {task} has the {member} `{mode}`, which this agent does not know")]
     Mode {
         task: TaskId,
@@ -129,11 +127,10 @@ pub(crate) enum DefinitionError {
     /// The control plane's error for secrets that it could not resolve.
     #[error("{0}")]
     Secrets(String),
-    #[error("container {container} has {member}, which this agent does not know")]
-    Member {
-        container: String,
-        member: &'static str,
-    },
+    #[error(
+        "container {0} has a logDriver other than json-file, awslogs and awsfirelens, which this agent does not know"
+    )]
+    LogDriver(String),
 }
 
 impl Definition {
@@ -154,7 +151,7 @@ impl Definition {
             cluster,
             family,
             revision,
-            // These two change: `Wanted::of` and `Task::admit` read them.
+            // These two change: `DesiredTaskState::from_proto` and `Task::admit` read them.
             desired_status: _,
             known_status: _,
             // These describe the task's start and stop, and are not part of its definition.
@@ -180,23 +177,18 @@ impl Definition {
         } = desired;
         let id = TaskId::parse(task_id).ok_or_else(|| DefinitionError::Id(task_id.clone()))?;
         let mode = NetworkMode::parse(network_mode);
-        let unknown = |member, mode: &String| {
-            let known = Sharing::parse(mode).is_some();
-            (!known).then(|| DefinitionError::Mode {
-                task: id.clone(),
-                member,
-                mode: mode.clone(),
-            })
+        let (pids, ipc) = (Sharing::parse(pid_mode), Sharing::parse(ipc_mode));
+        let unknown = |member, mode: &String| DefinitionError::Mode {
+            task: id.clone(),
+            member,
+            mode: mode.clone(),
         };
-        let refusal = match mode {
+        let refusal = match (mode, pids, ipc) {
             _ if !secrets_error.is_empty() => Some(DefinitionError::Secrets(secrets_error.clone())),
-            Some(_) => unknown("pidMode", pid_mode)
-                .or_else(|| unknown("ipcMode", ipc_mode))
-                .or_else(|| containers.iter().find_map(refusal)),
-            None => Some(DefinitionError::NetworkMode {
-                task: id.clone(),
-                mode: network_mode.clone(),
-            }),
+            (None, ..) => Some(unknown("network mode", network_mode)),
+            (_, None, _) => Some(unknown("pidMode", pid_mode)),
+            (.., None) => Some(unknown("ipcMode", ipc_mode)),
+            _ => containers.iter().find_map(refusal),
         };
         let definition = Self {
             id,
@@ -214,8 +206,8 @@ impl Definition {
             is_new_revision: *is_new_revision,
             volume_generations: volume_generations.clone(),
             file_systems: file_systems.clone(),
-            pid_mode: Sharing::parse(pid_mode).unwrap_or_default(),
-            ipc_mode: Sharing::parse(ipc_mode).unwrap_or_default(),
+            pid_mode: pids.unwrap_or_default(),
+            ipc_mode: ipc.unwrap_or_default(),
         };
         Ok((definition, refusal))
     }
@@ -226,10 +218,7 @@ fn refusal(definition: &ContainerDefinition) -> Option<DefinitionError> {
     let driver = definition.log_configuration.as_ref();
     let driver = driver.and_then(|log| log.log_driver.as_deref());
     driver.filter(|driver| !LOG_DRIVERS.contains(driver))?;
-    Some(DefinitionError::Member {
-        container: definition.name().to_owned(),
-        member: "a logDriver other than json-file, awslogs and awsfirelens",
-    })
+    Some(DefinitionError::LogDriver(definition.name().to_owned()))
 }
 
 #[cfg(test)]

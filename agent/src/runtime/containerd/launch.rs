@@ -37,19 +37,17 @@ impl Containerd {
     pub(super) async fn launch_container(&self, launch: &Launch) -> Result<(), RuntimeError> {
         let id = &launch.id;
         let attempt = Attempt::for_container(id);
-        let at = |step: Step| move |cause: Cause| attempt.failed(step, cause);
         if has_secrets(&launch.container.definition) && !self.secrets.has(id) {
             return Err(RuntimeError::Unavailable(super::NOT_SENT.into()));
         }
         let ready = self.images.ready(&launch.image.digest).await;
-        let ready = ready.map_err(|error| at(Step::Create)(error.into()))?;
+        let ready = ready.map_err(attempt.at(Step::Create))?;
         let definition = &launch.container.definition;
         let path = self.network.path(&launch.namespace);
         let network = match launch.network_mode {
             NetworkMode::Host if self.denies_host_network => {
-                return Err(at(Step::Network)(
-                    crate::host::ec2::HOST_NETWORK_DENIED.into(),
-                ));
+                let cause = crate::host::ec2::HOST_NETWORK_DENIED.into();
+                return Err(attempt.failed(Step::Network, cause));
             }
             NetworkMode::Host => Network::Host,
             NetworkMode::None => Network::None,
@@ -59,7 +57,7 @@ impl Containerd {
         let hostname = hostname.unwrap_or_else(|| hostname_of(id, network != Network::Host));
         let assigned = launch.task.assigned_address;
         let in_force = self.network.views.wait_for_applied_view(assigned).await;
-        let in_force = in_force.map_err(|error| at(Step::Network)(error.into()))?;
+        let in_force = in_force.map_err(attempt.at(Step::Network))?;
         let names = Names {
             resolver: in_force.as_ref().and_then(|view| view.resolver.as_ref()),
             cluster: &launch.task.cluster,
@@ -71,20 +69,16 @@ impl Containerd {
             dns_servers: &definition.dns_servers,
             dns_search_domains: &definition.dns_search_domains,
         };
-        files::write(&launch.directory, &names).map_err(|error| at(Step::Create)(error.into()))?;
+        files::write(&launch.directory, &names).map_err(attempt.at(Step::Create))?;
         self.cgroups
             .limit(&launch.task, launch.cpu_shares)
-            .map_err(|error| at(Step::Create)(error.into()))?;
-        let devices =
-            device::granted(definition).map_err(|error| at(Step::Create)(error.into()))?;
+            .map_err(attempt.at(Step::Create))?;
+        let devices = device::granted(definition).map_err(attempt.at(Step::Create))?;
         let gpus = gpu::edits_for(&self.cdi_spec_dirs, launch)
             .await
-            .map_err(at(Step::Create))?;
+            .map_err(attempt.at(Step::Create))?;
         let first = match &launch.shares_with {
-            Some(other) => self
-                .pid(other)
-                .await
-                .map_err(|error| at(Step::Create)(error.into()))?,
+            Some(other) => self.pid(other).await.map_err(attempt.at(Step::Create))?,
             None => None,
         };
         let shared = |mode: Sharing| match (mode, first) {
@@ -94,10 +88,13 @@ impl Containerd {
         };
         crate::runtime::archives::unpack_all(&self.secrets, launch)
             .await
-            .map_err(|error| at(Step::Create)(error.into()))?;
-        let underlays = self.underlays(launch).await.map_err(at(Step::Create))?;
+            .map_err(attempt.at(Step::Create))?;
+        let underlays = self
+            .underlays(launch)
+            .await
+            .map_err(attempt.at(Step::Create))?;
         let apparmor_profile = self.apparmor.profile(definition, &launch.volumes).await;
-        let apparmor_profile = apparmor_profile.map_err(|error| at(Step::Create)(error.into()))?;
+        let apparmor_profile = apparmor_profile.map_err(attempt.at(Step::Create))?;
         let wanted_user = wanted_user(launch, &ready);
         let ingredients = |user: &User| {
             spec(&SpecInputs {
@@ -125,14 +122,14 @@ impl Containerd {
             })
         };
         let specified = |user: &User| -> Result<Any, RuntimeError> {
-            let mut spec = ingredients(user).map_err(|error| at(Step::Create)(error.into()))?;
+            let mut spec = ingredients(user).map_err(attempt.at(Step::Create))?;
             for edits in &gpus {
                 edits.apply(&mut spec);
             }
             let value = serde_json::to_vec(&spec);
             Ok(Any {
                 type_url: SPEC_TYPE.to_owned(),
-                value: value.map_err(|error| at(Step::Create)(error.into()))?,
+                value: value.map_err(attempt.at(Step::Create))?,
             })
         };
         if !self
@@ -149,10 +146,10 @@ impl Containerd {
             } else {
                 self.client.prepare_rootfs(&key, &ready.chain_id).await
             };
-            let mounts = mounts.map_err(|error| at(Step::Create)(error.into()))?;
+            let mounts = mounts.map_err(attempt.at(Step::Create))?;
             volume::prepare(launch, &mounts)
                 .await
-                .map_err(|error| at(Step::Create)(error.into()))?;
+                .map_err(attempt.at(Step::Create))?;
             let groups = definition
                 .roadstead
                 .as_ref()
@@ -160,9 +157,8 @@ impl Containerd {
             let layers = layers(&mounts);
             let user = user::resolve(&wanted_user, &layers)
                 .and_then(|user| user::add_groups(user, groups, &layers));
-            let user = user.map_err(|error| at(Step::Create)(error.into()))?;
-            let user =
-                volume::admit(launch, user).map_err(|error| at(Step::Create)(error.into()))?;
+            let user = user.map_err(attempt.at(Step::Create))?;
+            let user = volume::admit(launch, user).map_err(attempt.at(Step::Create))?;
             efs::mount_all(launch, &user).await?;
             if user != User::default() {
                 self.respecify(attempt, specified(&user)?).await?;
@@ -180,7 +176,7 @@ impl Containerd {
                         .attach(&launch.namespace, address, gateway, place)
                         .await
                 };
-                attached.map_err(|error| at(Step::Network)(error.into()))?;
+                attached.map_err(attempt.at(Step::Network))?;
                 let has_named_network = definition
                     .roadstead
                     .as_ref()
@@ -191,7 +187,7 @@ impl Containerd {
                 {
                     let forwarded =
                         crate::network::docker_resolver::forward(&path, resolver.address).await;
-                    forwarded.map_err(|error| at(Step::Network)(error.into()))?;
+                    forwarded.map_err(attempt.at(Step::Network))?;
                 }
             }
             Ok(())
@@ -227,7 +223,7 @@ impl Containerd {
         let id = attempt.id;
         // The record names the default runtime. Each start chooses its own.
         let options = self.shim_options(launch, &self.oci_runtime);
-        let options = options.map_err(|error| attempt.failed(Step::Create, error.into()))?;
+        let options = options.map_err(attempt.at(Step::Create))?;
         let record = record(launch, options, spec);
         let error = |error: ContainerdError| attempt.failed(Step::Create, error.into());
         loop {
@@ -268,7 +264,7 @@ impl Containerd {
         let mut containers = self.client.containers();
         answer(containers.update(self.client.request(update)).await)
             .map(drop)
-            .map_err(|error| attempt.failed(Step::Create, error.into()))
+            .map_err(attempt.at(Step::Create))
     }
 
     /// Removes a container's process, record and writable layer, if they exist.

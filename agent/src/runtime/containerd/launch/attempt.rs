@@ -34,6 +34,11 @@ impl<'a> Attempt<'a> {
         Self { id, began }
     }
 
+    /// Returns a function for `map_err`.
+    pub(super) fn at<E: Into<Cause>>(self, step: Step) -> impl FnOnce(E) -> RuntimeError {
+        move |error| self.failed(step, error.into())
+    }
+
     /// Converts a failure into a container error, or into `Unavailable` if containerd is unreachable.
     pub(super) fn failed(self, step: Step, cause: Cause) -> RuntimeError {
         let containerd = of_containerd(&*cause);

@@ -124,7 +124,7 @@ impl Containerd {
         let create = async |runtime: &Path| {
             let options = self.shim_options(launch, runtime);
             let request = CreateTaskRequest {
-                options: Some(options.map_err(|error| attempt.failed(Step::Create, error.into()))?),
+                options: Some(options.map_err(attempt.at(Step::Create))?),
                 ..request.clone()
             };
             let request = self.client.long(request, CREATE_DEADLINE);
@@ -178,7 +178,7 @@ impl Containerd {
         let definition = &launch.container.definition;
         let stdin = if definition.interactive == Some(true) {
             let stdin = files::standard_input(&launch.directory);
-            stdin.map_err(|error| attempt.failed(Step::Create, error.into()))?
+            stdin.map_err(attempt.at(Step::Create))?
         } else {
             String::new()
         };
@@ -200,7 +200,7 @@ impl Containerd {
         };
         answer(tasks.start(self.client.long(start, START_DEADLINE)).await)
             .map(drop)
-            .map_err(|error| attempt.failed(Step::Start, error.into()))
+            .map_err(attempt.at(Step::Start))
     }
 }
 
