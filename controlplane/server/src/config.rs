@@ -39,8 +39,8 @@ pub struct Config {
     pub any_region: bool,
     /// The domain of new load balancers while the control plane has none.
     pub load_balancer_domain: Option<String>,
-    /// The account in ARNs: twelve digits.
-    pub account: String,
+    /// The twelve-digit account in ARNs, if one is configured.
+    pub account: Option<String>,
     /// Silence after which an agent counts as disconnected. It gets no new tasks, and its targets are probed
     /// immediately. Its tasks are replaced soon after, unless they still respond to a load balancer.
     pub agent_timeout: Duration,
@@ -119,7 +119,7 @@ impl Config {
             region: "us-east-1".to_owned(),
             any_region: true,
             load_balancer_domain: None,
-            account: "000000000000".to_owned(),
+            account: None,
             agent_timeout: Duration::from_secs(2),
             load_balancer_timeout: Duration::from_secs(30),
             election_timeout: Duration::from_millis(300),

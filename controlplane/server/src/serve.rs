@@ -1,6 +1,7 @@
 //! Wires up a server's components and runs them until shutdown.
 
 mod clone;
+mod identity;
 pub(crate) mod services;
 mod standby;
 mod tls;
@@ -66,6 +67,10 @@ pub enum ServerError {
          control plane, so copy it first. Then run `roadstead-provision --remove server`, and join the host again"
     )]
     Revoked(u64),
+    #[error(
+        "{key}: this control plane was created with `{stored}`, which cannot be changed; remove the setting, or use that value"
+    )]
+    FixedSetting { key: &'static str, stored: String },
     #[error(transparent)]
     DiskFull(#[from] DiskFull),
     #[error(transparent)]
@@ -169,6 +174,7 @@ async fn run_as_member(config: &Arc<Config>, stop: CancellationToken) -> Result<
         error = node.failed() => (Err(error.into()), true),
         // Servers that were written off would otherwise elect a leader of their own.
         () = node.revoked() => (Err(ServerError::Revoked(node.id())), true),
+        Err(error) = identity::check(config, node.watch()) => (Err(error), true),
         full = disk::until_full(&config.data_dir) => (Err(full.into()), true),
     };
     stop.cancel();

@@ -135,3 +135,27 @@ async fn a_refused_request_names_the_field_and_the_exception() {
     let exception = refused.metadata().get("roadstead-error").unwrap();
     assert_eq!(exception.to_str().unwrap(), "ClientException");
 }
+
+#[tokio::test]
+async fn the_account_and_the_region_cannot_change_after_the_first_start() {
+    for (account, region, expected) in [
+        ("000000000000", "eu-west-1", "`123456789012`"),
+        ("123456789012", "us-east-1", "`eu-west-1`"),
+    ] {
+        let mut server = Server::alone();
+        server.config.account = Some("123456789012".to_owned());
+        server.config.region = "eu-west-1".to_owned();
+        server.config.any_region = false;
+        server.start();
+        server.create_cluster("prod").await;
+        server.stop().await;
+
+        let mut config = server.config.clone();
+        config.account = Some(account.to_owned());
+        config.region = region.to_owned();
+        let run = roadstead_server::run(config, tokio_util::sync::CancellationToken::new());
+        let ended = tokio::time::timeout(std::time::Duration::from_secs(20), Box::pin(run)).await;
+        let error = ended.unwrap().unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}

@@ -108,6 +108,8 @@ async fn moved(log: &impl Log, known: &Leadership, stop: &CancellationToken) -> 
     }
 }
 
+const DEFAULT_ACCOUNT: &str = "000000000000";
+
 /// Creates the control plane's identity, unless an earlier leader did.
 async fn name_control_plane(log: &impl Log, config: &Config) {
     // No jitter is needed, because only the leader retries.
@@ -125,7 +127,7 @@ async fn name_control_plane(log: &impl Log, config: &Config) {
                 )?),
                 control_plane_id,
                 region: config.region.clone(),
-                account: config.account.clone(),
+                account: config.account.as_deref().unwrap_or(DEFAULT_ACCOUNT).into(),
                 any_region: config.any_region,
                 home_region: None,
             };
