@@ -17,13 +17,13 @@ pub fn on_signal() -> Result<CancellationToken, Error> {
     let cancel = stop.clone();
     roadstead_client::spawn(async move {
         // Track signals separately from the token, which is already cancelled after a load balancer handover.
-        let mut told = false;
+        let mut is_stopping = false;
         loop {
             tokio::select! {
                 _ = terminate.recv() => {}
                 _ = interrupt.recv() => {}
             }
-            if std::mem::replace(&mut told, true) {
+            if std::mem::replace(&mut is_stopping, true) {
                 std::process::exit(130);
             }
             info!("stopping; a second signal ends the process at once");

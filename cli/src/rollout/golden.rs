@@ -276,7 +276,7 @@ fn a_watch_that_joins_late_labels_earlier_failures_until_they_recur() {
 
 #[test]
 fn a_task_failure_includes_a_hint() {
-    let told = |failure| {
+    let message = |failure| {
         let lines = Lines::default().after(&failing(failure), "ecs-svc/2", Duration::ZERO);
         let mut lines = lines.into_iter();
         lines.find_map(|line| Some(line.split_once("failed: ")?.1.to_owned()))
@@ -285,8 +285,8 @@ fn a_task_failure_includes_a_hint() {
         Essential container in task exited (db: exit code 1); see `ctl logs web`
         Task failed ELB health checks in target group x; if it needs more time to start, run `ctl service update web --health-check-grace-period 120`"#]]
     .assert_eq(&[
-        told("Essential container in task exited (db: exit code 1)"),
-        told("Task failed ELB health checks in (target-group x)"),
+        message("Essential container in task exited (db: exit code 1)"),
+        message("Task failed ELB health checks in (target-group x)"),
     ]
     .map(Option::unwrap_or_default)
     .join("\n"));

@@ -34,7 +34,10 @@ impl Earlier {
             first.failed_tasks >= ours.failed_tasks
                 && views::deployment::newest_failure(first) == Some(failure)
         });
-        Some(labelled(is_earlier, &progress::told(failure, service)))
+        Some(labelled(
+            is_earlier,
+            &progress::failure_message(failure, service),
+        ))
     }
 
     pub(crate) fn event_line(&self, event: &ServiceEvent, verbose: bool) -> Option<String> {

@@ -134,7 +134,7 @@ pub(crate) fn waits_for_health(deployment: &Deployment, view: &ServiceView) -> O
 }
 
 /// Formats a task failure, with a hint for known causes.
-pub(crate) fn told(failure: &str, service: &Service) -> String {
+pub(crate) fn failure_message(failure: &str, service: &Service) -> String {
     let name = service.service_name.as_deref().unwrap_or_default();
     let help = if failure.contains("exit code") {
         format!("; see `ctl logs {name}`")
@@ -170,9 +170,9 @@ pub(crate) fn target_health(view: &ServiceView) -> BTreeMap<&str, usize> {
 /// Counts tasks by state. A task that was asked to stop counts as STOPPING.
 pub(crate) fn task_states(view: &ServiceView) -> BTreeMap<&str, usize> {
     let states = view.tasks.iter().map(|task| {
-        let told_to_stop = task.desired_status.as_deref() == Some("STOPPED");
+        let is_stopping = task.desired_status.as_deref() == Some("STOPPED");
         match task.last_status.as_deref().unwrap_or("-") {
-            "PENDING" | "RUNNING" if told_to_stop => "STOPPING",
+            "PENDING" | "RUNNING" if is_stopping => "STOPPING",
             status => status,
         }
     });

@@ -40,8 +40,8 @@ pub(crate) fn task_definition(definition: &TaskDefinition, tags: &[Tag]) -> Stri
         ),
         ("Tags", joined(&pairs(tags))),
     ];
-    let said = sometimes.into_iter().filter(|(_, value)| value != ABSENT);
-    let head = fields(always.into_iter().chain(said));
+    let present = sometimes.into_iter().filter(|(_, value)| value != ABSENT);
+    let head = fields(always.into_iter().chain(present));
     format!("{head}\n\n{}", containers(definition))
 }
 

@@ -310,7 +310,7 @@ impl Run<'_> {
         otherwise: &str,
         wanted: impl Fn(&RoleFacts) -> bool,
     ) -> Result<RoleFacts, String> {
-        let said = std::cell::RefCell::new(None);
+        let last_facts = std::cell::RefCell::new(None);
         let trouble = async || {
             let now = self.look(role).await?.unwrap_or_else(|| RoleReport {
                 facts: None,
@@ -318,11 +318,11 @@ impl Run<'_> {
             });
             let trouble = role_reports::trouble(&now)
                 .or_else(|| (!has(&now, &wanted)).then(|| otherwise.to_owned()));
-            said.replace(now.facts);
+            last_facts.replace(now.facts);
             Ok(trouble)
         };
         role_reports::until_healthy(self.timeout, settle, trouble).await?;
-        Ok(said.into_inner().unwrap_or_default())
+        Ok(last_facts.into_inner().unwrap_or_default())
     }
 
     /// Rolls roles back to their previous binaries in reverse order, and describes the result.

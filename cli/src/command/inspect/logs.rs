@@ -176,7 +176,7 @@ async fn print(connection: &Connection, logs: Logs) -> Result<(), Error> {
             .due(Instant::now())
             .unwrap_or(DISCOVERY_INTERVAL);
         tokio::select! {
-            Some(answer) = reading.asked.next() => reading.take(answer),
+            Some(answer) = reading.pending_reads.next() => reading.take(answer),
             () = sleep(due.min(DISCOVERY_INTERVAL)) => {}
             _ = look.tick(), if logs.follow => {
                 // If the control plane is briefly unavailable, retry on the next tick.
@@ -209,7 +209,7 @@ struct MergedLogReader<'a> {
     /// Indexes into `sources`, keyed by stream name.
     known: BTreeMap<String, usize>,
     merge: Merge<Streaming<LogChunk>>,
-    asked: FuturesUnordered<PendingLogRead<'a>>,
+    pending_reads: FuturesUnordered<PendingLogRead<'a>>,
 }
 
 impl<'a> MergedLogReader<'a> {
@@ -221,7 +221,7 @@ impl<'a> MergedLogReader<'a> {
             sources: Vec::new(),
             known: BTreeMap::new(),
             merge: Merge::new(logs.follow),
-            asked: FuturesUnordered::new(),
+            pending_reads: FuturesUnordered::new(),
         }
     }
 
@@ -272,7 +272,7 @@ impl<'a> MergedLogReader<'a> {
         };
         let connection = self.connection;
         self.merge.ask(source, Instant::now());
-        self.asked.push(Box::pin(async move {
+        self.pending_reads.push(Box::pin(async move {
             let opened = connection
                 .console(async |mut console| {
                     console.task_logs(with_request_id(request.clone())).await
@@ -304,7 +304,7 @@ impl<'a> MergedLogReader<'a> {
         loop {
             // Printing can be slow, and lines that arrived meanwhile may be older than the next one.
             yield_now().await;
-            while let Some(Some(answer)) = self.asked.next().now_or_never() {
+            while let Some(Some(answer)) = self.pending_reads.next().now_or_never() {
                 self.take(answer);
             }
             let Some((source, chunk, log)) = self.merge.next(Instant::now()) else {
@@ -326,7 +326,7 @@ impl<'a> MergedLogReader<'a> {
                 output::write_exact(&event.render(self.connection.format)?)?;
             }
             self.merge.ask(source, Instant::now());
-            self.asked.push(Box::pin(next(source, log)));
+            self.pending_reads.push(Box::pin(next(source, log)));
         }
     }
 

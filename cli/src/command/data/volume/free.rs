@@ -16,7 +16,7 @@ const TASK_STOP_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 /// Waits until no task uses the volume. Returns early if a task is not stopping, so that the control plane rejects the
 /// operation with a reason.
 pub(super) async fn wait(connection: &Connection, volume: &str) -> Result<(), Error> {
-    let mut told = false;
+    let mut has_printed = false;
     let begun = Instant::now();
     loop {
         let tasks = tasks(connection, volume).await?;
@@ -34,9 +34,9 @@ pub(super) async fn wait(connection: &Connection, volume: &str) -> Result<(), Er
                 "task {task} uses volume {volume} and did not stop within 30 minutes; see `ctl task describe {task}`"
             )));
         }
-        if !told {
+        if !has_printed {
             eprintln!("waiting for task {task} to stop");
-            told = true;
+            has_printed = true;
         }
         tokio::time::sleep(PAUSE).await;
     }

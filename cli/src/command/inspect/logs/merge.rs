@@ -14,7 +14,7 @@ const WINDOW: Duration = Duration::from_secs(1);
 pub(super) struct Merge<L> {
     /// Keyed by timestamp (microseconds since the epoch) and source.
     heads: BTreeMap<(i64, usize), Head<L>>,
-    asked: BTreeMap<usize, Instant>,
+    requests: BTreeMap<usize, Instant>,
     /// Logs that have produced at least one line.
     began: BTreeSet<usize>,
     /// Logs that have since been idle for `WINDOW`, so their lines are now live rather than backlog.
@@ -35,7 +35,7 @@ impl<L> Merge<L> {
     pub(super) fn new(follow: bool) -> Self {
         Self {
             heads: BTreeMap::new(),
-            asked: BTreeMap::new(),
+            requests: BTreeMap::new(),
             began: BTreeSet::new(),
             up_to_date: BTreeSet::new(),
             follow,
@@ -44,13 +44,14 @@ impl<L> Merge<L> {
 
     /// Records a pending read of a log's next line.
     pub(super) fn ask(&mut self, source: usize, now: Instant) {
-        self.asked.insert(source, now);
+        self.requests.insert(source, now);
     }
 
     /// Adds a log's next line.
     pub(super) fn add(&mut self, source: usize, chunk: LogChunk, log: L, now: Instant) {
-        let asked = self.asked.remove(&source);
-        let was_silent = asked.is_some_and(|asked| now.duration_since(asked) >= WINDOW);
+        let requested_at = self.requests.remove(&source);
+        let was_silent =
+            requested_at.is_some_and(|requested_at| now.duration_since(requested_at) >= WINDOW);
         if !self.began.insert(source) && was_silent {
             self.up_to_date.insert(source);
         }
@@ -61,7 +62,7 @@ impl<L> Merge<L> {
 
     /// Records the end of a log.
     pub(super) fn end(&mut self, source: usize) {
-        self.asked.remove(&source);
+        self.requests.remove(&source);
         self.began.remove(&source);
         self.up_to_date.remove(&source);
     }
@@ -81,10 +82,10 @@ impl<L> Merge<L> {
     /// than the line's arrival, so lines written together are printed together.
     pub(super) fn due(&self, now: Instant) -> Option<Duration> {
         let (_, head) = self.heads.first_key_value()?;
-        let waited = self.asked.iter().map(|(source, asked)| {
+        let waited = self.requests.iter().map(|(source, requested_at)| {
             let since = match self.up_to_date.contains(source) {
-                true => head.came.min(*asked),
-                false => *asked,
+                true => head.came.min(*requested_at),
+                false => *requested_at,
             };
             now.duration_since(since)
         });
@@ -97,7 +98,7 @@ impl<L> Merge<L> {
 
     /// Returns whether no lines are buffered and no reads are pending.
     pub(super) fn is_done(&self) -> bool {
-        self.heads.is_empty() && self.asked.is_empty()
+        self.heads.is_empty() && self.requests.is_empty()
     }
 }
 
