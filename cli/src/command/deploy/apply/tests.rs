@@ -6,7 +6,6 @@ mod revisions;
 mod site;
 
 use expect_test::expect;
-use roadstead_base::input;
 use roadstead_client::proto::console::{FieldDifference, ReleaseStep};
 use roadstead_client::proto::ecs::{
     ContainerDefinition, LoadBalancer, Service, Tag, TaskDefinition,
@@ -17,6 +16,7 @@ use roadstead_client::proto::elb::{
 use roadstead_compose::document;
 use roadstead_compose::project::Project;
 use roadstead_project::{Change, Current, Revision, Spec, plan};
+use roadstead_wire::yaml;
 
 use super::view;
 
@@ -40,7 +40,7 @@ loadBalancers:
 ";
 
 fn project(text: &str) -> Project {
-    document::read(&input::parse(text).unwrap()).unwrap()
+    document::read(&yaml::parse(text).unwrap()).unwrap()
 }
 
 pub(super) fn spec(project: &Project, prune: bool) -> Spec {
@@ -78,7 +78,7 @@ pub(super) fn lines(changes: &[Change]) -> String {
 }
 
 fn problems(text: &str) -> String {
-    let problems = document::read(&input::parse(text).unwrap()).unwrap_err();
+    let problems = document::read(&yaml::parse(text).unwrap()).unwrap_err();
     let lines = problems.iter().map(|problem| format!("{problem}\n"));
     lines.collect()
 }
