@@ -179,6 +179,10 @@ fn stage(
     match &change.action {
         _ if change.is_final => Stage::Final,
         action if action.is_prerequisite() => Stage::Prerequisites,
+        // It joins its target group before the old routes leave, and the group's switch converts it.
+        Action::ModifyListener(request) if becomes_tcp && request.protocol() == "HTTP" => {
+            Stage::Rollout
+        }
         _ if becomes_tcp => Stage::BackToTcp,
         _ if change.kind >= Kind::ScalableTarget => Stage::Scaling,
         Action::DeleteListener(_) | Action::DeleteRule(_) => Stage::Reroute,

@@ -9,6 +9,7 @@ use roadstead_proto::elb::{
 
 use super::Change;
 use super::merge::Resource;
+use super::prune::groups;
 use super::restrictions::{denies, is_safeguard, opens};
 use crate::fields::{Fields as _, root};
 use crate::{Action, Current, Spec, live, normal, spec};
@@ -138,9 +139,11 @@ fn listener(project: &Spec, balancer: &str, file: &spec::Listener, current: &Cur
     let resource = Resource::new(project, current, Kind::Listener, name);
     let mut declared = file.request.clone();
     declared.default_actions.iter_mut().for_each(normal::action);
+    let interim = interim_protocol(project, &file.request, current);
     let Some(live) = live::listener(current, name) else {
         let request = CreateListenerRequest {
             load_balancer_arn: Some(balancer.to_owned()),
+            protocol: interim.or(file.request.protocol.clone()),
             ..file.request.clone()
         };
         return resource.create(&declared, Action::CreateListener(request.into()));
@@ -173,14 +176,15 @@ fn listener(project: &Spec, balancer: &str, file: &spec::Listener, current: &Cur
     let loses_policy = live.ssl_policy.is_some()
         && desired.ssl_policy.is_none()
         && !desired.certificates.is_empty();
+    let is_rerouted = desired.default_actions != merge.live.default_actions;
     let modify = ModifyListenerRequest {
         listener_arn: current.arn(Kind::Listener, name),
-        default_actions: if desired.default_actions == merge.live.default_actions {
-            Vec::new()
-        } else {
+        default_actions: if is_rerouted {
             desired.default_actions
+        } else {
+            Vec::new()
         },
-        protocol: patch.protocol,
+        protocol: interim.filter(|_| is_rerouted).or(patch.protocol),
         certificates: patch.certificates,
         mutual_authentication: patch.mutual_authentication,
         ssl_policy: patch
@@ -194,6 +198,22 @@ fn listener(project: &Spec, balancer: &str, file: &spec::Listener, current: &Cur
         opens: opens(&merge.live.values(), &merge.desired.values()),
         ..merge.update(Action::ModifyListener(modify.into()))
     }
+}
+
+/// A TCP listener joins a target group as HTTP if the group has not switched to TCP yet. The switch then converts both.
+fn interim_protocol(
+    project: &Spec,
+    listener: &CreateListenerRequest,
+    current: &Current,
+) -> Option<String> {
+    let targets = groups(&listener.default_actions);
+    let switches = project.target_groups.iter().any(|group| {
+        targets.contains(group.name())
+            && group.protocol() == "TCP"
+            && live::target_group(current, group.name())
+                .is_some_and(|live| live.protocol() == "HTTP")
+    });
+    (switches && listener.protocol() == "TCP").then(|| "HTTP".to_owned())
 }
 
 fn rule(project: &Spec, listener: &str, file: &CreateRuleRequest, current: &Current) -> Change {

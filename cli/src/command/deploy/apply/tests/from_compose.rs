@@ -2,9 +2,11 @@
 
 use expect_test::{expect, expect_file};
 use roadstead_client::proto::console::ProjectSite;
+use roadstead_client::proto::elb::TargetGroup;
 use roadstead_compose::fixture::{EXAMPLE, convert, convert_with, lines, web};
 use roadstead_compose::project::Project;
 use roadstead_project::site::ports;
+use roadstead_project::{Action, Current};
 
 use super::site;
 use crate::command::deploy::apply::{colocation, tests as planning, view};
@@ -195,5 +197,30 @@ fn nothing_bypasses_the_restriction_of_a_route() {
         route("init: true", allow, Some("api"))
             .unwrap_err()
             .contains("restricted route")
+    );
+}
+
+#[test]
+fn a_port_that_replaces_a_host_name_serves_http_until_its_target_group_switches() {
+    let (project, _) = convert(&web("ports: ['8080:80']")).unwrap();
+    let group = TargetGroup {
+        target_group_name: Some("shop-web-80".to_owned()),
+        protocol: Some("HTTP".to_owned()),
+        ..Default::default()
+    };
+    let mut current = Current::default();
+    current
+        .target_groups
+        .insert("shop-web-80".to_owned(), group);
+
+    let changes = planning::plan(&project, &current, false);
+    let steps = changes.iter().filter_map(|change| match &change.action {
+        Action::CreateListener(request) => Some(("listener", request.protocol())),
+        Action::SwitchProtocol(request, _) => Some(("switch", request.protocol())),
+        _ => None,
+    });
+    assert_eq!(
+        Vec::from_iter(steps),
+        [("listener", "HTTP"), ("switch", "TCP")]
     );
 }
