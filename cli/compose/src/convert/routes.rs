@@ -8,7 +8,7 @@ use super::fields::Fields;
 use super::{Scope, amount, secret_variables};
 use crate::project::route::{Access, Canary, Route};
 
-pub(super) const KEYS: [&str; 13] = [
+pub(super) const KEYS: [&str; 14] = [
     "host",
     "path",
     "port",
@@ -18,6 +18,7 @@ pub(super) const KEYS: [&str; 13] = [
     "canary",
     "allow",
     "rate_limit",
+    "burst",
     "trusted_proxies",
     "require_header",
     "password",
@@ -142,8 +143,14 @@ fn access(scope: &Scope<'_>, fields: &mut Fields<'_>) -> Access {
             "requests per second for each client, such as 100",
             |text| text.parse().ok().filter(|rate| *rate > 0),
         ),
+        burst: fields.parsed("burst", "a number of requests, such as 200", |text| {
+            text.parse().ok().filter(|burst| *burst > 0)
+        }),
         ..Access::default()
     };
+    if access.burst.is_some() && access.rate_limit.is_none() {
+        fields.reject("burst", "it needs `rate_limit`");
+    }
 
     // The author of a preview must not get the project's credentials, and the login's provider does not know its address.
     if scope.context.is_preview {

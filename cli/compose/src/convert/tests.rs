@@ -298,6 +298,7 @@ fn a_restriction_that_would_be_open_or_readable_is_rejected() {
             "token_endpoint: is missing",
         ),
         ("rate_limit: 0", "requests per second"),
+        ("burst: 5", "it needs `rate_limit`"),
         ("path: '/a/*/b'", "without wildcards"),
         ("canary: 10%", "such as 10%:5m"),
     ] {

@@ -19,6 +19,12 @@ use crate::spec::{Listener, Spec};
 
 /// The priorities of all paths with the same number of segments. Each path takes two.
 const PRIORITIES_PER_SEGMENT: i32 = 1000;
+const RATE_LIMIT: &str = "roadstead.rate_limit.requests_per_second";
+const BURST: &str = "roadstead.rate_limit.burst";
+/// A browser requests all files of a page at once, so the default burst is ten seconds' worth of requests.
+const BURST_SECONDS: u32 = 10;
+/// A listener's limit.
+const MAX_BURST: u32 = 1_000_000;
 
 /// Returns the name of the load balancer that has a project's published ports, and usually its main host name.
 #[must_use]
@@ -295,6 +301,7 @@ fn denial(asks_for_password: bool) -> Action {
 
 /// Returns the limits that apply to all paths of a host name. Inherited ones win over those in the file.
 fn attributes(host: &Host) -> Result<Vec<ListenerAttribute>, String> {
+    let text = |number: Option<u32>| number.map(|number| number.to_string()).unwrap_or_default();
     let mut values = BTreeMap::new();
     for route in &host.paths {
         let access = &route.access;
@@ -303,6 +310,9 @@ fn attributes(host: &Host) -> Result<Vec<ListenerAttribute>, String> {
         } else {
             String::new()
         };
+        let burst = access.burst.or(access
+            .rate_limit
+            .map(|rate| rate.saturating_mul(BURST_SECONDS).min(MAX_BURST)));
         let own = [
             ("allow", "roadstead.source_ips.allowed", allowed),
             (
@@ -310,14 +320,8 @@ fn attributes(host: &Host) -> Result<Vec<ListenerAttribute>, String> {
                 "roadstead.trusted_proxies",
                 access.trusted_proxies.join(","),
             ),
-            (
-                "rate_limit",
-                "roadstead.rate_limit.requests_per_second",
-                access
-                    .rate_limit
-                    .map(|rate| rate.to_string())
-                    .unwrap_or_default(),
-            ),
+            ("rate_limit", RATE_LIMIT, text(access.rate_limit)),
+            ("burst", BURST, text(burst)),
         ];
 
         for (name, key, value) in own.into_iter().filter(|(.., value)| !value.is_empty()) {
@@ -333,6 +337,14 @@ fn attributes(host: &Host) -> Result<Vec<ListenerAttribute>, String> {
         }
     }
 
+    // The file's burst would weaken an inherited limit.
+    if host
+        .attributes
+        .iter()
+        .any(|attribute| attribute.key() == RATE_LIMIT)
+    {
+        values.remove(BURST);
+    }
     values.extend(
         host.attributes
             .iter()

@@ -57,6 +57,9 @@ pub struct Access {
     pub allowed: Vec<String>,
     pub trusted_proxies: Vec<String>,
     pub rate_limit: Option<u32>,
+    /// Servers of 0.5.0 reject this field, so it is sent only if the file has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub burst: Option<u32>,
     /// The name of the header, and the secret that has its value.
     pub header: Option<(String, String)>,
     /// The name of the secret.

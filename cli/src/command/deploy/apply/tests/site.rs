@@ -244,3 +244,31 @@ fn an_unknown_restriction_is_an_error() {
     let text = json!({"routes": [{"service": "web", "access": {"countries": ["NZ"]}}]});
     assert!(serde_json::from_value::<Declaration>(text).is_err());
 }
+
+#[test]
+fn a_rate_limit_allows_a_burst_that_a_preview_cannot_raise() {
+    let bursts = |target, keys: &str, production: &Deployed| {
+        let admin = format!("host: admin.shop.example, {keys}");
+        let spec = planned(target, &admin, production).unwrap();
+        let listeners = spec
+            .load_balancers
+            .iter()
+            .flat_map(|balancer| &balancer.listeners);
+        Vec::from_iter(
+            listeners
+                .flat_map(|listener| &listener.request.attributes)
+                .filter(|attribute| attribute.key() == "roadstead.rate_limit.burst")
+                .map(|attribute| attribute.value().to_owned()),
+        )
+    };
+    let none = Deployed::default();
+    assert_eq!(bursts(Target::Production, "rate_limit: 10", &none), ["100"]);
+    assert_eq!(
+        bursts(Target::Production, "rate_limit: 10, burst: 5", &none),
+        ["5"]
+    );
+
+    let limited = production("host: admin.shop.example, rate_limit: 10");
+    let inherited = bursts(Target::Preview, "rate_limit: 10, burst: 900", &limited);
+    assert!(!inherited.is_empty() && inherited.iter().all(|burst| burst == "100"));
+}
