@@ -28,6 +28,8 @@ use std::path::PathBuf;
 use roadstead_base::input::Problem;
 use roadstead_core::state::document::project::slug;
 use roadstead_project::site::ports::{set_drain_times, stable_hash};
+use roadstead_project::site::route::Declaration;
+use roadstead_project::site::{EarlierFlags, planned_url};
 use serde_json::Value;
 
 use self::fields::Fields;
@@ -65,6 +67,9 @@ pub struct Context {
     pub used_secrets: BTreeSet<String>,
     pub salt: String,
     pub environment: std::collections::BTreeMap<String, String>,
+    /// The part of the site that the command line declares.
+    pub site: Declaration,
+    pub earlier_flags: EarlierFlags,
 }
 
 impl Context {
@@ -184,6 +189,25 @@ pub fn secret_names(document: &Value, context: &Context) -> Vec<String> {
     entries(&document["secrets"])
         .map(|(name, _)| scope.resource_name("secrets", name))
         .collect()
+}
+
+/// Returns the URL that the project will have. [`convert`] reports the problems of its routes.
+pub(crate) fn url(document: &Value, context: &Context) -> Option<String> {
+    let scope = Scope {
+        context,
+        document,
+        notes: &Default::default(),
+    };
+    let routes = scope.services().filter_map(|(name, _)| {
+        let mut extension = scope.entry("services", name).child("x-roadstead");
+        routes::read(&scope, name, &mut extension)
+    });
+    let declared = Declaration {
+        routes: routes.collect(),
+        environment: environments::read(&scope, scope.entry("x-roadstead", "environments")),
+        ..context.site.clone()
+    };
+    planned_url(&declared, &context.earlier_flags)
 }
 
 /// Returns the sources of the file's writable bind mounts.

@@ -11,8 +11,10 @@ use roadstead_core::state::task_definition::extensions::TEMPLATE_SECRET;
 use roadstead_project::variables::template::references;
 
 use super::project::SecretValue;
-use crate::convert::{Context, secret_variables};
+use crate::convert::{self, Context, secret_variables};
 use crate::load::{Model, Sources};
+
+const URL_VARIABLE: &str = "ROADSTEAD_URL";
 
 #[derive(Debug)]
 pub struct Loaded {
@@ -106,7 +108,14 @@ pub fn load(
     let mut overrides = overrides(context);
     // The `.env` of an included project could otherwise put a value into a task definition.
     overrides.extend(unset.clone());
-    let (model, mut configuration) = sources.record(&overrides, &context.boundary)?;
+    let (mut model, mut configuration) = sources.record(&overrides, &context.boundary)?;
+
+    // The URL depends on the routes in the files, so files that use it are loaded again.
+    if configuration.inputs.contains_key(URL_VARIABLE) {
+        let url = convert::url(&model.document, context).unwrap_or_default();
+        overrides.insert(URL_VARIABLE.to_owned(), url);
+        (model, configuration) = sources.record(&overrides, &context.boundary)?;
+    }
 
     // The preview's stored copy of an env file must not have the values that it was denied.
     for lines in configuration.env_files.values_mut() {
@@ -209,12 +218,14 @@ fn check_preview(
     )))
 }
 
-fn overrides(context: &Context) -> BTreeMap<String, String> {
+/// Returns the variables that `ctl` sets. The URL is a stand-in until the routes are known.
+pub fn overrides(context: &Context) -> BTreeMap<String, String> {
     let mut variables = secret_variables::placeholders(context);
     let preview = if context.is_preview { "true" } else { "" };
     variables.insert("ROADSTEAD_PREVIEW".to_owned(), preview.to_owned());
     let environment = context.environment_name.as_deref().unwrap_or(PRODUCTION);
     variables.insert("ROADSTEAD_ENVIRONMENT".to_owned(), environment.to_owned());
+    variables.insert(URL_VARIABLE.to_owned(), "https://localhost".to_owned());
     variables
 }
 
@@ -240,4 +251,39 @@ fn local_values(
             .filter(|value| !value.is_empty()),
     );
     Ok(values.into_iter().map(str::to_owned).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::load;
+
+    #[test]
+    fn each_environment_and_preview_has_its_own_url() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = "services:
+  web:
+    image: web
+    environment: {ORIGIN: '${ROADSTEAD_URL:?}'}
+    x-roadstead: {host: shop.example, port: 80}";
+        std::fs::write(folder.path().join("compose.yaml"), file).unwrap();
+        let options = load::Options {
+            working_dir: folder.path().to_owned(),
+            ..Default::default()
+        };
+        let sources = load::find(&options).unwrap().unwrap();
+
+        for (environment, preview, expected) in [
+            (None, None, "https://shop.example"),
+            (Some("staging"), None, "https://staging.shop.example"),
+            (None, Some("pr-7"), "https://pr-7.shop.example"),
+        ] {
+            let mut context = Context::default();
+            context.site.environment_name = environment.map(str::to_owned);
+            context.site.preview = preview.map(str::to_owned);
+            let loaded = super::load(&sources, &mut context, &[], &[]).unwrap();
+            let web = &loaded.model.document["services"]["web"];
+            assert_eq!(web["environment"]["ORIGIN"], expected);
+        }
+    }
 }

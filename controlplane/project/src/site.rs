@@ -59,6 +59,14 @@ pub struct Surroundings<'a> {
     pub new_password: Option<String>,
 }
 
+/// The flags that earlier runs have stored, for the same three projects as in [`Surroundings`].
+#[derive(Debug, Default, Clone)]
+pub struct EarlierFlags {
+    pub own: Option<ProjectSite>,
+    pub base: Option<ProjectSite>,
+    pub production: Option<ProjectSite>,
+}
+
 #[derive(Debug, Default)]
 pub struct Site {
     /// The main host name with its service and ports.
@@ -104,7 +112,13 @@ pub fn plan(
         return Err("the site and the project's record disagree about the preview".to_owned());
     }
 
-    let (main, naming) = choose_names(project, declared, around)?;
+    let earlier = EarlierFlags {
+        own: around.own.flags.clone(),
+        base: around.base.flags.clone(),
+        production: around.production.flags.clone(),
+    };
+    let (main, naming) = choose_names(declared, &earlier)?;
+    record_flags(project, declared, &earlier, &main)?;
     let mut hosts = hosts::assign(project, &declared.routes, &main, &naming)?;
     let published = if is_preview {
         Ports::Only([].into())
@@ -140,9 +154,25 @@ pub fn plan(
     Ok(Site { main, remarks })
 }
 
+/// Returns the URL of a site's main host name, without a trailing slash.
+#[must_use]
+pub fn url(site: &ProjectSite) -> Option<String> {
+    let host = site.host.as_ref()?;
+    Some(match site.https_port {
+        None | Some(443) => format!("https://{host}"),
+        Some(port) => format!("https://{host}:{port}"),
+    })
+}
+
+/// Returns the [`url`] that [`plan`] will give the project.
+#[must_use]
+pub fn planned_url(declared: &Declaration, earlier: &EarlierFlags) -> Option<String> {
+    url(&choose_names(declared, earlier).ok()?.0)
+}
+
 /// Returns the flags of earlier runs: the project's own, and production's.
-fn remembered(declared: &Declaration, around: &Surroundings<'_>) -> [ProjectSite; 2] {
-    let mut own = around.own.flags.clone();
+fn remembered(declared: &Declaration, earlier: &EarlierFlags) -> [ProjectSite; 2] {
+    let mut own = earlier.own.clone();
     if let Some(label) = &declared.preview {
         let without_label = |site: ProjectSite| {
             let host = site
@@ -155,29 +185,28 @@ fn remembered(declared: &Declaration, around: &Surroundings<'_>) -> [ProjectSite
                 ..site
             })
         };
-        own = own.and_then(without_label).or(around.base.flags.clone());
+        own = own.and_then(without_label).or(earlier.base.clone());
     }
 
-    [own, around.production.flags.clone()].map(|site| {
+    [own, earlier.production.clone()].map(|site| {
         let mut site = site.unwrap_or_default();
         site.host.take_if(|_| declared.forgets_host);
         site
     })
 }
 
-/// Flags win over the file, and the file over earlier flags. Only flags are remembered.
+/// Flags win over the file, and the file over earlier flags.
 fn choose_names<'a>(
-    project: &mut Spec,
     declared: &'a Declaration,
-    around: &Surroundings<'_>,
+    earlier: &EarlierFlags,
 ) -> Result<(ProjectSite, Naming<'a>), String> {
     let (given, in_file) = (&declared.flags, hosts::main_site(&declared.routes)?);
     if declared.forgets_host && in_file.host.is_some() {
         return Err("--no-host: the file sets `x-roadstead.host`; remove it there".to_owned());
     }
 
-    let [own, production] = remembered(declared, around);
-    let [chosen, earlier] = [&declared.environment.host, &own.host].map(|host| ProjectSite {
+    let [own, production] = remembered(declared, earlier);
+    let [chosen, previous] = [&declared.environment.host, &own.host].map(|host| ProjectSite {
         host: host.clone(),
         ..Default::default()
     });
@@ -187,7 +216,7 @@ fn choose_names<'a>(
         in_file: in_file.host.clone(),
         main: match environment {
             // The file and production's flags have production's name.
-            Some(name) => merge([given, &chosen, &earlier])
+            Some(name) => merge([given, &chosen, &previous])
                 .host
                 .or(site.host.as_ref().map(|host| format!("{name}.{host}"))),
             None => merge([given, &chosen, &site]).host,
@@ -197,17 +226,11 @@ fn choose_names<'a>(
     };
     site.host = naming.main_host();
 
-    let mut flags = merge([given, &own]);
-    if let Some(label) = naming.preview {
-        let missing = || {
-            format!("a preview needs a host name; pass --host DOMAIN to serve it at {label}.DOMAIN")
-        };
-        flags.host = Some(site.host.clone().ok_or_else(missing)?);
+    if let Some(label) = naming.preview.filter(|_| site.host.is_none()) {
+        return Err(format!(
+            "a preview needs a host name; pass --host DOMAIN to serve it at {label}.DOMAIN"
+        ));
     }
-    project.record.site = (flags != ProjectSite::default())
-        .then(|| serde_json::from_value(serde_json::json!(flags)))
-        .transpose()
-        .map_err(|_| "a port must be between 0 and 65535")?;
 
     let unused = ProjectSite {
         container_port: given
@@ -219,6 +242,25 @@ fn choose_names<'a>(
         return Err("--service, --port, --http-port and --https-port need --host".to_owned());
     }
     Ok((site, naming))
+}
+
+/// Only flags are remembered, and a preview's host name.
+fn record_flags(
+    project: &mut Spec,
+    declared: &Declaration,
+    earlier: &EarlierFlags,
+    main: &ProjectSite,
+) -> Result<(), String> {
+    let [own, _] = remembered(declared, earlier);
+    let mut flags = merge([&declared.flags, &own]);
+    if declared.preview.is_some() {
+        flags.host.clone_from(&main.host);
+    }
+    project.record.site = (flags != ProjectSite::default())
+        .then(|| serde_json::from_value(serde_json::json!(flags)))
+        .transpose()
+        .map_err(|_| "a port must be between 0 and 65535")?;
+    Ok(())
 }
 
 /// A preview inherits every restriction, because its file is untrusted. An environment's file declares its own, so it inherits only

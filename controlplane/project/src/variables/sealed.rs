@@ -16,10 +16,11 @@ use super::{FILES_INPUT, INCLUDED_ENV_FILE, Variables};
 use crate::difference::HIDDEN;
 pub use crate::difference::PRIVATE_LABEL;
 /// `ctl` sets these itself.
-const PUBLIC_INPUTS: [&str; 4] = [
+const PUBLIC_INPUTS: [&str; 5] = [
     "COMPOSE_PROJECT_NAME",
     "ROADSTEAD_ENVIRONMENT",
     "ROADSTEAD_PREVIEW",
+    "ROADSTEAD_URL",
     FILES_INPUT,
 ];
 /// A shorter value appears in most commands by chance.

@@ -18,7 +18,7 @@ use roadstead_core::delegation;
 use roadstead_core::state::document::project::slug;
 use roadstead_core::state::release::configuration::Configuration;
 use roadstead_core::state::task_definition::host_access::HOST_FOLDER;
-use roadstead_project::site::{PASSWORD_VARIABLE, merge};
+use roadstead_project::site::{EarlierFlags, PASSWORD_VARIABLE, merge};
 
 use super::configuration::{self, Stored};
 use super::promote::{self, Promotion};
@@ -61,6 +61,7 @@ struct Deployed {
     stored: Stored,
     /// The flags of this run and of earlier ones. The service of a Dockerfile depends on them.
     flags: ProjectSite,
+    earlier_flags: EarlierFlags,
     /// The secret variables of the project that a preview copies, and of all environments.
     inherited: Vec<String>,
 }
@@ -203,10 +204,12 @@ impl Deployed {
 
         let stored = configuration::fetch(&target).await?;
         let mut inherited = stored.secret_variables.clone();
-        let mut own = record.project.site.clone();
-        let mut production = None;
+        let mut earlier = EarlierFlags {
+            own: record.project.site.clone(),
+            ..EarlierFlags::default()
+        };
         if target.environment.is_some() {
-            production = other_record(&target, &target.production)
+            earlier.production = other_record(&target, &target.production)
                 .await?
                 .project
                 .site;
@@ -222,14 +225,18 @@ impl Deployed {
                 )));
             }
             inherited.extend(base.variables().map(str::to_owned));
-            own = own.or(base.project.site);
+            earlier.base = base.project.site;
             mark_as_preview(&mut record, &target, settings)?;
         }
 
         let mut flags = merge([
             &settings.site,
-            &own.unwrap_or_default(),
-            &production.unwrap_or_default(),
+            &earlier
+                .own
+                .clone()
+                .or(earlier.base.clone())
+                .unwrap_or_default(),
+            &earlier.production.clone().unwrap_or_default(),
         ]);
         flags.host.take_if(|_| settings.forgets_host);
         record.project.delegated = settings.delegates.or(record.project.delegated);
@@ -239,6 +246,7 @@ impl Deployed {
             record,
             stored,
             flags,
+            earlier_flags: earlier,
             inherited,
         })
     }
@@ -290,6 +298,8 @@ impl Deployed {
                 .collect(),
             salt: record.project.salt().to_owned(),
             environment: sources.environment.clone(),
+            site: site::from_flags(Some(target), settings),
+            earlier_flags: self.earlier_flags.clone(),
         })
     }
 

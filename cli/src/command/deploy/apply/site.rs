@@ -11,6 +11,18 @@ use super::prepare::Settings;
 use super::target::Target;
 use crate::command::route::certificate;
 
+/// Returns the part of a declaration that does not come from the files.
+pub(super) fn from_flags(target: Option<&Target>, settings: &Settings) -> Declaration {
+    Declaration {
+        flags: settings.site.clone(),
+        forgets_host: settings.forgets_host,
+        environment_name: target.and_then(|target| target.environment.clone()),
+        preview: settings.preview.clone(),
+        is_public: settings.is_public,
+        ..Declaration::default()
+    }
+}
+
 /// Returns `None` if there is nothing to derive, so that such a project can also be deployed to an older control plane.
 pub(super) fn declaration(
     project: &Project,
@@ -20,12 +32,7 @@ pub(super) fn declaration(
     let declaration = Declaration {
         routes: project.routes.clone(),
         environment: project.environment.clone(),
-        flags: settings.site.clone(),
-        forgets_host: settings.forgets_host,
-        production: String::new(),
-        environment_name: target.and_then(|target| target.environment.clone()),
-        preview: settings.preview.clone(),
-        is_public: settings.is_public,
+        ..from_flags(target, settings)
     };
 
     let is_needed = declaration != Declaration::default() || project.record.project.site.is_some();
@@ -50,12 +57,7 @@ pub(super) fn with_routes(project: &Project, planned: ProjectSpec) -> Project {
 }
 
 pub(super) fn url(site: &ProjectSite) -> Option<String> {
-    let port = site
-        .https_port
-        .filter(|port| *port != 443)
-        .map(|port| format!(":{port}"))
-        .unwrap_or_default();
-    Some(format!("https://{}{port}/", site.host.as_ref()?))
+    roadstead_project::site::url(site).map(|url| url + "/")
 }
 
 pub(super) async fn find_certificate(
