@@ -11,7 +11,7 @@ use roadstead_compose::convert::{self, Context};
 use roadstead_compose::load::Sources;
 use roadstead_compose::project::Project;
 use roadstead_compose::project::record::Record;
-use roadstead_compose::source::Source;
+use roadstead_compose::source::{Files, Source};
 use roadstead_compose::variables::{self, Loaded};
 use roadstead_core::arn::short_name;
 use roadstead_core::delegation;
@@ -147,6 +147,35 @@ pub(super) async fn project(
     }
     promote::use_copies(&mut project);
     Ok((connection, project))
+}
+
+/// Returns the build arguments that the files have in an environment, as flags of a build.
+pub(super) async fn build_arguments(
+    connection: &Connection,
+    files: &Files,
+) -> Result<BTreeSet<String>, Error> {
+    let source = files.require()?;
+    let Source::Compose(sources) = &source else {
+        return Ok(BTreeSet::new());
+    };
+    let settings = Settings {
+        environment: files.environment.clone(),
+        is_announced: true,
+        ..Settings::default()
+    };
+    let deployed = Deployed::fetch(connection, source.require_name()?, &source, &settings).await?;
+    let mut sources = Sources::clone(sources);
+    deployed.stored.add_to(&mut sources, &deployed.record)?;
+    let context = deployed.context(&sources, &settings).await?;
+    let model = sources.load(&variables::overrides(&context), &context.boundary)?;
+
+    let services = model.document["services"].as_object().into_iter().flatten();
+    let arguments = services
+        .filter_map(|(_, service)| service["build"]["args"].as_object())
+        .flatten();
+    Ok(arguments
+        .filter_map(|(name, value)| Some(format!("--build-arg={name}={}", value.as_str()?)))
+        .collect())
 }
 
 fn from_project_file(

@@ -1,6 +1,6 @@
 //! `ctl promote`: deploys the images that another environment runs, without a build.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
@@ -33,6 +33,8 @@ pub(super) struct Promotion {
     commit: Option<Commit>,
     /// By container.
     images: BTreeMap<String, ProjectImage>,
+    /// As flags of a build. They come from this checkout, because a release does not record them.
+    build_arguments: BTreeSet<String>,
     is_forced: bool,
 }
 
@@ -50,8 +52,15 @@ pub(in crate::command) async fn run(
         )));
     }
     let source = promote.files.require()?;
-    let origin = Selection::new(Some(source.require_name()?), Some(promote.from), None);
-    let promotion = Box::pin(Promotion::fetch(connection, &origin, promote.flags.force)).await?;
+    let mut origin = promote.files.clone();
+    origin.environment = Some(promote.from);
+    let promotion = Box::pin(Promotion::fetch(
+        connection,
+        source.require_name()?,
+        &origin,
+        promote.flags.force,
+    ))
+    .await?;
 
     let settings = Settings {
         is_up: true,
@@ -89,13 +98,15 @@ pub(in crate::command) async fn run(
 impl Promotion {
     async fn fetch(
         connection: &Connection,
-        origin: &Selection,
+        project: String,
+        files: &Files,
         is_forced: bool,
     ) -> Result<Self, Error> {
         // The flag --cluster is about the target.
         let mut connection = connection.to_cluster(connection.cluster.clone());
         connection.has_cluster_flag = false;
-        let origin = origin.require(&connection).await?;
+        let selection = Selection::new(Some(project), files.environment.clone(), None);
+        let origin = selection.require(&connection).await?;
         origin.describe().await?;
 
         let response = origin.require_configuration(&origin.name).await?;
@@ -120,6 +131,10 @@ impl Promotion {
                 .into_iter()
                 .map(|image| (image.container().to_owned(), image))
                 .collect(),
+            // This checkout may lack the environment's values. Every argument then counts as different.
+            build_arguments: Box::pin(prepare::build_arguments(&connection, files))
+                .await
+                .unwrap_or_default(),
             is_forced,
         })
     }
@@ -149,14 +164,13 @@ impl Promotion {
     /// Gives the containers the promoted images under their present names, so that the hosts can inspect them.
     pub(super) fn replace_images(&self, project: &mut Project) -> Result<(), Error> {
         let builds = std::mem::take(&mut project.builds);
-        if builds
-            .iter()
-            .flat_map(|build| &build.flags)
-            .any(|flag| flag.starts_with("--build-arg"))
-        {
+        let flags = builds.iter().flat_map(|build| &build.flags);
+        let different = different_arguments(flags, &self.build_arguments);
+        if !different.is_empty() {
             eprintln!(
-                "note: the images keep the build arguments of {}",
-                self.title
+                "warning: the images keep the values that {} has for the build arguments {}; `ctl up` builds them with this environment's",
+                self.title,
+                different.join(", ")
             );
         }
 
@@ -198,6 +212,17 @@ impl Promotion {
     }
 }
 
+/// Returns the names of the build arguments in `flags` that had another value in the promoted build.
+fn different_arguments<'a>(
+    flags: impl Iterator<Item = &'a String>,
+    promoted: &BTreeSet<String>,
+) -> Vec<&'a str> {
+    let names = flags
+        .filter(|flag| !promoted.contains(*flag))
+        .filter_map(|flag| flag.strip_prefix("--build-arg=")?.split('=').next());
+    Vec::from_iter(BTreeSet::from_iter(names))
+}
+
 /// Names the copies in the project's own repositories.
 pub(super) fn use_copies(project: &mut Project) {
     for container in project
@@ -236,4 +261,18 @@ fn pin(own: &str, promoted: &ProjectImage) -> Option<String> {
         Some(digest) if !image.contains('@') => format!("{image}@{digest}"),
         _ => image.to_owned(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_build_arguments_with_another_value_are_named() {
+        let flags = ["--build-arg=API=live", "--build-arg=NODE=26", "--label=a=b"];
+        let promoted = ["--build-arg=API=test", "--build-arg=NODE=26"];
+        let flags = flags.map(str::to_owned);
+        let promoted = BTreeSet::from(promoted.map(str::to_owned));
+        assert_eq!(different_arguments(flags.iter(), &promoted), ["API"]);
+    }
 }
