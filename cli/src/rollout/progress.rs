@@ -234,7 +234,10 @@ pub(crate) fn event_line(event: &ServiceEvent, verbose: bool) -> Option<String> 
     if let Some((_, reason)) = message.split_once(" due to (reason ") {
         // Without the task's ID, so that the same reason is shown once.
         let reason = reason.strip_suffix(')').unwrap_or(reason);
-        return Some(format!("a task is unhealthy: {reason}"));
+        // A slow start fails its first checks too. A task that is replaced gets a line of its own.
+        return Some(format!(
+            "waiting for a task to pass its health check: {reason}"
+        ));
     }
     if message.contains("unable to consistently start tasks") {
         return Some(format!(
