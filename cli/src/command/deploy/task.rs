@@ -10,7 +10,7 @@ use roadstead_base::error::Error;
 use roadstead_base::output::{self, Format};
 use roadstead_client::proto::ecs::{
     DescribeTasksRequest, DescribeTasksResponse, ListTasksRequest, ListTasksResponse,
-    MoveTaskRequest, StopTaskRequest, ecs_rpc, placement_rpc,
+    MoveTaskRequest, StopTaskRequest, Task, ecs_rpc, placement_rpc,
 };
 
 use crate::command::lookup::short_id;
@@ -184,16 +184,39 @@ async fn list(connection: &Connection, mut filters: List) -> Result<(), Error> {
         };
         return output::write_json(&all);
     }
-    let mut tasks = Vec::with_capacity(task_arns.len());
-    for some in task_arns.chunks(DESCRIBE_BATCH_SIZE) {
-        tasks.extend(describe(connection, some.to_vec()).await?.tasks);
-    }
+    let tasks = describe_all(connection, &task_arns).await?;
     let stopped = filters.desired_status.as_deref() == Some(STOPPED);
     output::write_line(&if stopped {
         views::task::stopped(tasks)
     } else {
         views::task::tasks(&tasks)
     })
+}
+
+/// Returns a service's tasks with a desired status, which is RUNNING by default.
+pub(crate) async fn of_service(
+    connection: &Connection,
+    service: &str,
+    desired_status: Option<&str>,
+) -> Result<Vec<Task>, Error> {
+    let filters = List {
+        service: Some(service.to_owned()),
+        desired_status: desired_status.map(str::to_owned),
+        ..List::default()
+    };
+    describe_all(connection, &arns(connection, &filters).await?).await
+}
+
+/// Describes any number of tasks, and leaves out those that do not exist.
+pub(crate) async fn describe_all(
+    connection: &Connection,
+    arns: &[String],
+) -> Result<Vec<Task>, Error> {
+    let mut tasks = Vec::with_capacity(arns.len());
+    for batch in arns.chunks(DESCRIBE_BATCH_SIZE) {
+        tasks.extend(describe(connection, batch.to_vec()).await?.tasks);
+    }
+    Ok(tasks)
 }
 
 /// Returns at most [`DESCRIBE_BATCH_SIZE`] tasks.

@@ -1,11 +1,11 @@
 //! Finds a task by its ID, its ARN, its service's name or its replica name.
 
-use roadstead_base::connection::{Connection, every_page};
+use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
-use roadstead_client::proto::ecs::{ListTasksRequest, Task, ecs_rpc};
+use roadstead_client::proto::ecs::Task;
 
 use super::short_id;
-use crate::command::deploy::task::{DESCRIBE_BATCH_SIZE, describe};
+use crate::command::deploy::task::{describe, of_service};
 use crate::views::task::{is_primary, replica_name};
 
 /// Returns the ID of the task that `name` selects. A service takes precedence over a replica with the same name.
@@ -44,34 +44,19 @@ pub(crate) async fn task(connection: &Connection, name: &str) -> Result<String, 
 }
 
 /// Returns `pg` for `pg-1`.
-fn service_of_replica(name: &str) -> Option<&str> {
+pub(super) fn service_of_replica(name: &str) -> Option<&str> {
     let (service, number) = name.rsplit_once('-')?;
     (!service.is_empty() && number.parse::<u32>().is_ok()).then_some(service)
 }
 
 /// Returns `None` if the service does not exist.
 async fn service_tasks(connection: &Connection, name: &str) -> Result<Option<Vec<Task>>, Error> {
-    let listed = every_page(async |next_token| {
-        let request = ListTasksRequest {
-            cluster: connection.cluster.clone(),
-            service_name: Some(name.to_owned()),
-            next_token,
-            ..ListTasksRequest::default()
-        };
-        let page = connection.call(ecs_rpc::ListTasks, &request).await?;
-        Ok((page.task_arns, page.next_token))
-    });
-    let arns = match listed.await {
+    match of_service(connection, name, None).await {
         Err(Error::Rejected { exception, .. }) if exception == "ServiceNotFoundException" => {
-            return Ok(None);
+            Ok(None)
         }
-        listed => listed?,
-    };
-    let mut tasks = Vec::with_capacity(arns.len());
-    for some in arns.chunks(DESCRIBE_BATCH_SIZE) {
-        tasks.extend(describe(connection, some.to_vec()).await?.tasks);
+        tasks => tasks.map(Some),
     }
-    Ok(Some(tasks))
 }
 
 /// Returns the newest running task. Prefers a connected host first, then the primary, and then a task that is not unhealthy.

@@ -5,12 +5,11 @@ use roadstead_base::error::Error;
 use roadstead_base::output::grid::{grid, time};
 use roadstead_base::output::terminal;
 use roadstead_client::proto::console::{
-    GetProjectResponse, ListProjectsRequest, ListProjectsResponse, ListReleasesRequest, Project,
-    Release, projects_rpc, releases_rpc,
+    GetProjectResponse, ListProjectsResponse, ListReleasesRequest, Project, Release, releases_rpc,
 };
 
 use super::target::Selection;
-use super::{site, view};
+use super::{record, site, view};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Ps {
@@ -58,13 +57,7 @@ pub(in crate::command) async fn ps(connection: &Connection, ps: Ps) -> Result<()
         (false, false) => ps.selection.resolve(connection).await?,
     };
     let Some(target) = selected else {
-        let request = ListProjectsRequest {
-            cluster: connection.cluster.clone(),
-        };
-        let response = connection
-            .call(projects_rpc::ListProjects, &request)
-            .await?;
-        return connection.show(&response, projects);
+        return connection.show(&record::list(connection).await?, projects);
     };
     let mut status = target.describe().await?;
     if let Some(project) = &mut status.project {

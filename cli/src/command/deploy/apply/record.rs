@@ -4,7 +4,8 @@ use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::terminal;
 use roadstead_client::proto::console::{
-    self, GetProjectRequest, GetProjectResponse, PutProjectRequest, projects_rpc,
+    self, GetProjectRequest, GetProjectResponse, ListProjectsRequest, ListProjectsResponse,
+    PutProjectRequest, projects_rpc,
 };
 use roadstead_compose::project::record::Record;
 
@@ -14,6 +15,13 @@ pub(super) async fn get(connection: &Connection, name: &str) -> Result<GetProjec
         name: Some(name.to_owned()),
     };
     connection.call(projects_rpc::GetProject, &request).await
+}
+
+pub(super) async fn list(connection: &Connection) -> Result<ListProjectsResponse, Error> {
+    let request = ListProjectsRequest {
+        cluster: connection.cluster.clone(),
+    };
+    connection.call(projects_rpc::ListProjects, &request).await
 }
 
 /// Like [`unless_denied`], and warns about the consequence.

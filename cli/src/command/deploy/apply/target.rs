@@ -5,8 +5,8 @@ use roadstead_base::error::Error;
 use roadstead_base::output::terminal;
 use roadstead_base::spelling;
 use roadstead_client::proto::console::{
-    GetConfigurationRequest, GetConfigurationResponse, GetProjectResponse, ListProjectsRequest,
-    Project, ProjectWorkload, projects_rpc,
+    GetConfigurationRequest, GetConfigurationResponse, GetProjectResponse, Project,
+    ProjectWorkload, projects_rpc,
 };
 use roadstead_compose::source::{Files, Source};
 use roadstead_core::arn::short_name;
@@ -287,14 +287,7 @@ impl Target {
     /// Explains why a project has no workloads.
     pub(super) async fn not_running(&self) -> String {
         let (connection, name) = (&self.connection, &self.name);
-        let request = ListProjectsRequest {
-            cluster: connection.cluster.clone(),
-        };
-        let others = connection
-            .call(projects_rpc::ListProjects, &request)
-            .await
-            .unwrap_or_default()
-            .projects;
+        let others = record::list(connection).await.unwrap_or_default().projects;
         let names = || others.iter().map(Project::name);
         let cluster = self
             .configuration_of(name)

@@ -234,6 +234,12 @@ pub(super) async fn conclude(
     if waits {
         wait_for_tasks(connection, project.record.project.name()).await?;
     }
+    if let Some(release) = release.filter(|_| project.record.project.preview_of.is_none()) {
+        // The release has not failed if this note is unavailable.
+        Box::pin(outcome::report_displaced(connection, release))
+            .await
+            .ok();
+    }
     let status = record::get(connection, project.record.project.name()).await?;
     let main = plan.site.as_ref().and_then(site::url);
     let mut urls = Vec::from_iter(
