@@ -68,7 +68,12 @@ const FOREIGN_COMMANDS: [(&[&str], &str); 17] = [
 ];
 
 /// A command, a word that it rejects, and the next step. `*` is any word that is no flag.
-const MISTAKES: [(&str, &[&str], &str); 13] = [
+const MISTAKES: [(&str, &[&str], &str); 14] = [
+    (
+        "ctl metrics",
+        &["*"],
+        "run `ctl metrics service NAME` for a service, or `ctl metrics instances` for the hosts",
+    ),
     (
         "ctl controlplane",
         &["*"],

@@ -1,4 +1,4 @@
-//! Finds and replaces the names of existing services and schedules in a command line.
+//! Finds and replaces the names of existing services, schedules and volumes in a command line.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -15,7 +15,7 @@ const PROJECT: &str = "selected_project";
 const ENVIRONMENT: &str = "selected_environment";
 const PREVIEW: &str = "selected_preview";
 
-/// Returns whether an argument names a service or a schedule that exists. `path` has the command and its subcommands.
+/// Returns whether an argument names a service, schedule or volume that exists. `path` has the command and its subcommands.
 fn is_workload(path: &[&str], argument: &str) -> bool {
     match (path, argument) {
         (["up" | "import", ..] | ["service", "create"], _) | (["schedule", "create"], "name") => {
@@ -24,7 +24,7 @@ fn is_workload(path: &[&str], argument: &str) -> bool {
         (_, "service" | "services")
         | (["exec" | "port-forward"], "target")
         | (["cp"], "source" | "destination")
-        | (["why" | "events" | "top" | "schedule", ..], "name") => true,
+        | (["why" | "events" | "top" | "schedule" | "volume", ..], "name") => true,
         _ => false,
     }
 }
@@ -65,7 +65,7 @@ pub(super) fn with_selection(command: clap::Command, path: &[&str]) -> clap::Com
         flag(
             PROJECT,
             "project",
-            "Project that has the service [default: the one in this folder]",
+            "Project to look for the name in [default: the one in this folder]",
         )
         .short(short),
         flag(ENVIRONMENT, "environment", "Environment of the project")
@@ -159,6 +159,9 @@ mod tests {
             "scaling set shop-web --min 1 --max 2",
             "plan update shop-web --desired-count 2",
             "schedule run shop-web",
+            "metrics service shop-web",
+            "volume snapshot shop-web",
+            "volume restore shop-web web",
         ] {
             let short = words(&full.replace("shop-", ""));
             assert_eq!(

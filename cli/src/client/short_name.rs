@@ -1,16 +1,16 @@
-//! In a project's folder, or with a flag that selects a project, lets `web` stand for the service or schedule `shop-web`.
+//! In a project's folder, or with a flag that selects a project, replaces the short names in a command with full ones.
 
 use std::collections::BTreeMap;
 use std::io::IsTerminal as _;
 
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
-use roadstead_client::proto::console::{GetScheduleRequest, schedules_rpc};
 
 use crate::args::{self, workloads};
 use crate::command::Command;
-use crate::command::deploy::apply::target::Selection;
+use crate::command::data::volume;
 use crate::command::deploy::service;
+use crate::command::lookup::project::Project;
 use crate::command::monitor::schedule;
 
 /// Returns the project's cluster and the command with full names, if it has short ones.
@@ -22,116 +22,69 @@ pub(crate) async fn expand(
     let Some((selection, typed)) = workloads::selected_in(&line) else {
         return Ok(None);
     };
-    let found = match selection.is_explicit() {
-        true => Some(in_selection(connection, &selection, typed).await?),
-        false => in_folder(connection, command, typed).await,
-    };
-
-    let expanded = found.and_then(|(connection, names)| {
-        Some((connection, workloads::parse_renamed(&line, &names)?.command))
-    });
-    Ok(match expanded {
-        Some((connection, args::Command::Client(command))) => Some((connection, *command)),
-        _ => None,
-    })
-}
-
-type FullNames = BTreeMap<String, String>;
-
-/// With a flag, a name must never reach a service of another project.
-async fn in_selection(
-    connection: &Connection,
-    selection: &Selection,
-    typed: Vec<String>,
-) -> Result<(Connection, FullNames), Error> {
     if typed.is_empty() {
         return Err(Error::InvalidInput(
             "--project, --environment and --preview need the name of one of the project's services"
                 .to_owned(),
         ));
     }
-    let target = selection.require(connection).await?;
-    let own = target.describe().await?.workloads;
+    let Some(project) = Box::pin(Project::selected(connection, &selection)).await? else {
+        return Ok(None);
+    };
 
-    let mut names = FullNames::new();
+    let is_explicit = selection.is_explicit();
+    let is_volume = matches!(command, Command::Volume(_));
+    let mut names = BTreeMap::new();
     for name in typed {
-        // A replica such as `db-1` has its service's name and a number.
-        let replica = name
-            .rsplit_once('-')
-            .filter(|(_, number)| number.parse::<u32>().is_ok());
-        let replica = replica.and_then(|(service, number)| {
-            Some(format!(
-                "{}-{number}",
-                target.workload(&own, service)?.name()
-            ))
-        });
-        let is_task_id = name.len() >= 8 && name.bytes().all(|byte| byte.is_ascii_hexdigit());
-
-        match target
-            .workload(&own, &name)
-            .and_then(|workload| workload.name.clone())
-            .or(replica)
-        {
+        let full = if is_volume {
+            project.volume_name(&name).await?
+        } else {
+            project.workload_name(&name)
+        };
+        match full {
+            Some(full) if full == name => {}
+            Some(full) if !is_explicit && deletes_unattended(command) => {
+                return Err(Error::InvalidInput(format!(
+                    "in this folder, {name} means {full}; to delete it without a terminal, use that name"
+                )));
+            }
             Some(full) => names.extend([(name, full)]),
-            None if is_task_id => {}
-            None => return Err(target.no_such_workload(&own, &name).await),
+            // With a flag, a name must never reach a resource of another project.
+            None if is_explicit && is_volume => {
+                return Err(Error::InvalidInput(format!(
+                    "{} has no volume {name}; see `ctl volume list`",
+                    project.target.name
+                )));
+            }
+            None if is_explicit && !is_task_id(&name) => {
+                return Err(project.no_such_workload(&name).await);
+            }
+            None => {}
         }
     }
-    Ok((target.connection, names))
+    if names.is_empty() && !is_explicit {
+        return Ok(None);
+    }
+
+    Ok(
+        match workloads::parse_renamed(&line, &names).map(|cli| cli.command) {
+            Some(args::Command::Client(command)) => Some((project.target.connection, *command)),
+            _ => None,
+        },
+    )
 }
 
-/// Without a flag, a name that exists as it is typed keeps its meaning.
-async fn in_folder(
-    connection: &Connection,
-    command: &Command,
-    typed: Vec<String>,
-) -> Option<(Connection, FullNames)> {
-    // A script that deletes its own `web` twice must not delete the project's the second time.
+/// A script that means to delete a `web` of its own must not delete the project's.
+fn deletes_unattended(command: &Command) -> bool {
     let deletes = matches!(
         command,
         Command::Service(service::Command::Delete { .. })
             | Command::Schedule(schedule::Command::Delete(_))
+            | Command::Volume(volume::Command::Delete { .. })
     );
-    if typed.is_empty() || deletes && !std::io::stdin().is_terminal() {
-        return None;
-    }
-    let target = Selection::default().resolve(connection).await.ok()??;
-    let own = target.describe().await.ok()?.workloads;
-
-    let mut names = FullNames::new();
-    for name in typed {
-        let full = target
-            .workload(&own, &name)
-            .and_then(|workload| workload.name.clone());
-        if let Some(full) = full.filter(|full| *full != name)
-            && !exists(connection, command, &name).await?
-        {
-            names.insert(name, full);
-        }
-    }
-    (!names.is_empty()).then_some((target.connection, names))
+    deletes && !std::io::stdin().is_terminal()
 }
 
-/// Returns `None` if the control plane cannot tell.
-async fn exists(connection: &Connection, command: &Command, name: &str) -> Option<bool> {
-    if let Command::Schedule(_) = command {
-        let request = GetScheduleRequest {
-            cluster: connection.cluster.clone(),
-            name: Some(name.to_owned()),
-        };
-        match connection.call(schedules_rpc::GetSchedule, &request).await {
-            Ok(_) => return Some(true),
-            Err(error @ Error::Rejected { .. }) if !error.is_denial() => {}
-            Err(_) => return None,
-        }
-    }
-    let described = service::describe(connection, &[name.to_owned()])
-        .await
-        .ok()?;
-    Some(
-        described
-            .services
-            .iter()
-            .any(|service| service.status() != "INACTIVE"),
-    )
+fn is_task_id(name: &str) -> bool {
+    name.len() >= 8 && name.bytes().all(|byte| byte.is_ascii_hexdigit())
 }

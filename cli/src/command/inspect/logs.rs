@@ -33,6 +33,7 @@ pub(crate) use self::args::Logs;
 use self::merge::Merge;
 use self::printed::Printed;
 use crate::command::deploy::apply::target::Selection;
+use crate::command::lookup::project::Project;
 
 /// How often `--follow` checks for new tasks and disconnected streams.
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(2);
@@ -119,27 +120,32 @@ pub(crate) async fn run(connection: &Connection, mut logs: Logs) -> Result<(), E
         return Box::pin(print(&target.connection, logs)).await;
     }
 
-    // With only --project, names that exist as they are typed add to the project's logs.
-    if selection.files.environment.is_none() && selection.preview.is_none() {
+    let Some(project) = Box::pin(Project::selected(connection, &selection)).await? else {
+        return Box::pin(print(connection, logs)).await;
+    };
+    let is_copy = selection.files.environment.is_some() || selection.preview.is_some();
+    let is_own = |name: &String| project.workload(name).is_some();
+    let has_own = logs.names.iter().any(is_own);
+
+    // Other names keep their meaning, and add to the logs of --project.
+    if !has_own && !is_copy {
         let outcome = Box::pin(print(connection, logs.clone())).await;
-        if !matches!(outcome, Err(Error::UnknownName { .. }))
-            || !matches!(selection.resolve(connection).await, Ok(Some(_)))
-        {
+        if !matches!(outcome, Err(Error::UnknownName { .. })) {
             return outcome;
         }
     }
 
-    let target = selection.require(connection).await?;
-    let prefix = format!("{}-", slug(&target.name));
-    for name in logs
-        .names
-        .iter_mut()
-        .filter(|name| !name.starts_with(&prefix))
-    {
-        *name = format!("{prefix}{}", slug(name));
+    // Logs outlive their service, so a name that matches nothing else may be one that the project has had.
+    let prefix = format!("{}-", slug(&project.target.name));
+    for name in &mut logs.names {
+        if let Some(workload) = project.workload(name) {
+            workload.name().clone_into(name);
+        } else if (is_copy || !has_own) && !name.starts_with(&prefix) {
+            *name = format!("{prefix}{}", slug(name));
+        }
     }
     logs.project = None;
-    Box::pin(print(&target.connection, logs)).await
+    Box::pin(print(&project.target.connection, logs)).await
 }
 
 async fn print(connection: &Connection, logs: Logs) -> Result<(), Error> {

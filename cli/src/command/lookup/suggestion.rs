@@ -7,8 +7,8 @@ use roadstead_base::error::{self, Error};
 use roadstead_base::spelling;
 use roadstead_client::proto::ecs::{ListClustersRequest, ecs_rpc};
 use roadstead_core::Cause;
-use roadstead_core::state::document::project::slug;
 
+use super::project::full_name;
 use crate::command::deploy::apply::target::Selection;
 use crate::command::deploy::{service, task_definition};
 use crate::command::route::{load_balancer, target_group};
@@ -45,16 +45,20 @@ pub(crate) async fn add(error: Error, connection: &Connection) -> Error {
         }
     }
     // A project's services and families start with its name.
-    let full = Selection::default()
+    let target = Selection::default()
         .resolve(connection)
         .await
         .ok()
-        .flatten()
-        .map(|target| format!("{}-{typed}", slug(&target.name)));
-    let in_project = full
+        .flatten();
+    let in_project = target.and_then(|target| {
+        full_name(&target.name, typed, |full| {
+            names.iter().any(|name| name == full)
+        })
+    });
+    match in_project
         .as_deref()
-        .filter(|full| names.iter().any(|name| name == full));
-    match in_project.or_else(|| spelling::closest(typed, names.iter().map(String::as_str))) {
+        .or_else(|| spelling::closest(typed, names.iter().map(String::as_str)))
+    {
         Some(meant) => Error::Misspelt {
             meant: meant.to_owned(),
             error: Box::new(error),

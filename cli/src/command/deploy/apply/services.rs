@@ -8,9 +8,10 @@ use roadstead_client::proto::ecs::{Service, UpdateServiceRequest, ecs_rpc};
 use serde_json::json;
 
 use super::follow::Follower;
-use super::target::{Selection, Target};
+use super::target::Selection;
 use super::up;
 use crate::command::deploy::{service, task};
+use crate::command::lookup::project::Project;
 use crate::rollout::{Follow, Overrule};
 
 #[derive(Debug, clap::Args)]
@@ -68,31 +69,26 @@ fn count(text: &str) -> Result<(String, i32), &'static str> {
         .ok_or("expected a service and a number, such as web=3")
 }
 
-/// A project whose first line is printed.
-struct Project {
-    target: Target,
-    workloads: Vec<ProjectWorkload>,
+/// Prints the command's first line, and returns the project if it runs.
+async fn open(
+    connection: &Connection,
+    selection: &Selection,
+    action: &str,
+) -> Result<Project, Error> {
+    let target = selection.require(connection).await?;
+    target.announce(action);
+    let project = Project::fetch(target).await?;
+    if project.workloads.is_empty() {
+        return Err(Error::InvalidInput(project.target.not_running().await));
+    }
+    Ok(project)
 }
 
 impl Project {
-    async fn open(
-        connection: &Connection,
-        selection: &Selection,
-        action: &str,
-    ) -> Result<Self, Error> {
-        let target = selection.require(connection).await?;
-        target.announce(action);
-        let workloads = target.describe().await?.workloads;
-        if workloads.is_empty() {
-            return Err(Error::InvalidInput(target.not_running().await));
-        }
-        Ok(Self { target, workloads })
-    }
-
     async fn find(&self, typed: &str) -> Result<&ProjectWorkload, Error> {
-        match self.target.workload(&self.workloads, typed) {
+        match self.workload(typed) {
             Some(workload) => Ok(workload),
-            None => Err(self.target.no_such_workload(&self.workloads, typed).await),
+            None => Err(self.no_such_workload(typed).await),
         }
     }
 
@@ -127,7 +123,7 @@ impl Project {
 }
 
 pub(in crate::command) async fn run(connection: &Connection, run: Run) -> Result<(), Error> {
-    let project = Project::open(connection, &run.selection, "running a task of").await?;
+    let project = open(connection, &run.selection, "running a task of").await?;
     let workload = project.find(&run.workload).await?;
 
     let request =
@@ -139,7 +135,7 @@ pub(in crate::command) async fn restart(
     connection: &Connection,
     restart: Restart,
 ) -> Result<(), Error> {
-    let project = Project::open(connection, &restart.selection, "restarting").await?;
+    let project = open(connection, &restart.selection, "restarting").await?;
     let (connection, mut names) = (&project.target.connection, restart.workloads);
     if names.is_empty() {
         names = without_downtime(&project).await?;
@@ -213,7 +209,7 @@ async fn without_downtime(project: &Project) -> Result<Vec<String>, Error> {
 }
 
 pub(in crate::command) async fn scale(connection: &Connection, scale: Scale) -> Result<(), Error> {
-    let project = Project::open(connection, &scale.selection, "scaling").await?;
+    let project = open(connection, &scale.selection, "scaling").await?;
     let mut updates = Vec::new();
     for (name, count) in &scale.counts {
         updates.push(UpdateServiceRequest {

@@ -6,7 +6,8 @@ use roadstead_base::error::Error;
 use roadstead_client::proto::console::PutScheduleRequest;
 use roadstead_client::proto::ecs::CreateServiceRequest;
 use roadstead_compose::project::Project;
-use roadstead_core::state::document::project::slug;
+
+use crate::command::lookup::project::full_name;
 
 /// Selects the named workloads, their dependencies and the jobs that use their images. Other images are not built.
 pub(super) fn select(project: &mut Project, names: &[String]) -> Result<(), Error> {
@@ -29,7 +30,9 @@ pub(super) fn select(project: &mut Project, names: &[String]) -> Result<(), Erro
     );
     let mut pending = Vec::new();
     for name in names {
-        let full = format!("{}-{}", slug(project.record.project.name()), slug(name));
+        let full = full_name(project.record.project.name(), name, |name| {
+            all.contains(name)
+        });
         let unknown = || {
             Error::InvalidInput(format!(
                 "the project has no service {name}; --environment selects an environment, and the services are {}",
@@ -37,8 +40,8 @@ pub(super) fn select(project: &mut Project, names: &[String]) -> Result<(), Erro
             ))
         };
         pending.push(
-            *all.get(full.as_str())
-                .or(all.get(name.as_str()))
+            *full
+                .and_then(|full| all.get(full.as_str()))
                 .ok_or_else(unknown)?,
         );
     }

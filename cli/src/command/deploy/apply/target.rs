@@ -5,8 +5,7 @@ use roadstead_base::error::Error;
 use roadstead_base::output::terminal;
 use roadstead_base::spelling;
 use roadstead_client::proto::console::{
-    GetConfigurationRequest, GetConfigurationResponse, GetProjectResponse, Project,
-    ProjectWorkload, projects_rpc,
+    GetConfigurationRequest, GetConfigurationResponse, GetProjectResponse, Project, projects_rpc,
 };
 use roadstead_compose::source::{Files, Source};
 use roadstead_core::arn::short_name;
@@ -250,42 +249,8 @@ impl Target {
         ))
     }
 
-    /// Finds a service, job or schedule by its name in the file, or by its full name.
-    pub(crate) fn workload<'a>(
-        &self,
-        workloads: &'a [ProjectWorkload],
-        typed: &str,
-    ) -> Option<&'a ProjectWorkload> {
-        let full = format!("{}-{}", slug(&self.name), slug(typed));
-        [full.as_str(), typed]
-            .into_iter()
-            .find_map(|name| workloads.iter().find(|workload| workload.name() == name))
-    }
-
-    pub(crate) async fn no_such_workload(
-        &self,
-        workloads: &[ProjectWorkload],
-        typed: &str,
-    ) -> Error {
-        if workloads.is_empty() {
-            return Error::InvalidInput(self.not_running().await);
-        }
-        let prefix = format!("{}-", slug(&self.name));
-        let names = workloads.iter().map(|workload| {
-            workload
-                .name()
-                .strip_prefix(&prefix)
-                .unwrap_or(workload.name())
-        });
-        Error::InvalidInput(format!(
-            "{} has no service {typed}; it has {}",
-            self.name,
-            Vec::from_iter(names).join(", ")
-        ))
-    }
-
     /// Explains why a project has no workloads.
-    pub(super) async fn not_running(&self) -> String {
+    pub(crate) async fn not_running(&self) -> String {
         let (connection, name) = (&self.connection, &self.name);
         let others = record::list(connection).await.unwrap_or_default().projects;
         let names = || others.iter().map(Project::name);

@@ -1,0 +1,135 @@
+//! Finds what a short name means in a project: `web` is the service `shop-web`, and `data` is the volume `shop_data`.
+
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_client::proto::console::ProjectWorkload;
+use roadstead_core::state::document::project::slug;
+
+use super::target::service_of_replica;
+use crate::command::data::volume;
+use crate::command::deploy::apply::target::{Selection, Target};
+use crate::command::deploy::task_definition;
+
+/// Returns the name in the cluster of a service, job or schedule. `exists` says which names the project has.
+pub(crate) fn full_name(
+    project: &str,
+    typed: &str,
+    exists: impl Fn(&str) -> bool,
+) -> Option<String> {
+    let prefixed = format!("{}-{}", slug(project), slug(typed));
+    [prefixed, typed.to_owned()]
+        .into_iter()
+        .find(|name| exists(name))
+}
+
+/// A project with its services, jobs and schedules.
+#[derive(Debug)]
+pub(crate) struct Project {
+    pub(crate) target: Target,
+    pub(crate) workloads: Vec<ProjectWorkload>,
+}
+
+impl Project {
+    pub(crate) async fn fetch(target: Target) -> Result<Self, Error> {
+        let workloads = target.describe().await?.workloads;
+        Ok(Self { target, workloads })
+    }
+
+    /// Returns `None` if no flag selects a project, and the folder has none that can be read.
+    pub(crate) async fn selected(
+        connection: &Connection,
+        selection: &Selection,
+    ) -> Result<Option<Self>, Error> {
+        if selection.is_explicit() {
+            let target = selection.require(connection).await?;
+            return Self::fetch(target).await.map(Some);
+        }
+        Ok(match selection.resolve(connection).await {
+            Ok(Some(target)) => Self::fetch(target).await.ok(),
+            Ok(None) | Err(_) => None,
+        })
+    }
+
+    pub(crate) fn workload(&self, typed: &str) -> Option<&ProjectWorkload> {
+        let named = |name: &str| self.workloads.iter().find(|own| own.name() == name);
+        named(&full_name(&self.target.name, typed, |name| {
+            named(name).is_some()
+        })?)
+    }
+
+    /// Returns the full name of a workload, or of a replica such as `db-1`.
+    pub(crate) fn workload_name(&self, typed: &str) -> Option<String> {
+        if let Some(workload) = self.workload(typed) {
+            return workload.name.clone();
+        }
+        let service = service_of_replica(typed)?;
+        Some(typed.replacen(service, self.workload(service)?.name(), 1))
+    }
+
+    /// Returns the full name of a volume, or that of a service's only volume.
+    pub(crate) async fn volume_name(&self, typed: &str) -> Result<Option<String>, Error> {
+        let connection = &self.target.connection;
+        let prefix = format!("{}_", slug(&self.target.name));
+        if typed.starts_with(&prefix) {
+            return Ok(Some(typed.to_owned()));
+        }
+
+        let full = format!("{prefix}{}", typed.replace('.', "-"));
+        let listed = volume::list(connection).await?;
+        let deleted = listed.deleted_volumes.iter().map(|volume| &volume.name);
+        let mut names = listed
+            .volumes
+            .iter()
+            .map(|volume| &volume.name)
+            .chain(deleted);
+        if names.any(|name| name.as_ref() == Some(&full)) {
+            return Ok(Some(full));
+        }
+
+        let Some(workload) = self.workload(typed) else {
+            return Ok(None);
+        };
+        let described = task_definition::describe(connection, workload.task_definition()).await?;
+        let mut mounted = described.task_definition.unwrap_or_default().volumes;
+        mounted.retain(|own| listed.volumes.iter().any(|volume| volume.name == own.name));
+        Ok(match mounted.as_slice() {
+            [only] => only.name.clone(),
+            _ => None,
+        })
+    }
+
+    pub(crate) async fn no_such_workload(&self, typed: &str) -> Error {
+        if self.workloads.is_empty() {
+            return Error::InvalidInput(self.target.not_running().await);
+        }
+        let project = &self.target.name;
+        let prefix = format!("{}-", slug(project));
+        let names = self.workloads.iter().map(|workload| {
+            let name = workload.name();
+            name.strip_prefix(&prefix).unwrap_or(name)
+        });
+        Error::InvalidInput(format!(
+            "{project} has no service {typed}; it has {}",
+            Vec::from_iter(names).join(", ")
+        ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_short_name_means_the_projects_service_first() {
+        let find = |typed| {
+            full_name("Shop", typed, |name| {
+                ["web", "shop-web", "shop-my-db", "cron"].contains(&name)
+            })
+        };
+        assert_eq!(find("web").unwrap(), "shop-web");
+        assert_eq!(find("shop-web").unwrap(), "shop-web");
+        assert_eq!(find("my_db").unwrap(), "shop-my-db");
+        assert_eq!(find("cron").unwrap(), "cron");
+        assert_eq!(find("api"), None);
+    }
+}
