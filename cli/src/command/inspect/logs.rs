@@ -9,7 +9,7 @@ mod merge;
 mod printed;
 mod search;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::pin::Pin;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -175,6 +175,9 @@ async fn print(connection: &Connection, logs: Logs) -> Result<(), Error> {
     loop {
         reading.print_ready_lines().await?;
         if reading.merge.is_done() && !logs.follow {
+            for line in &reading.last_lines {
+                output::write_exact(line)?;
+            }
             return reading.all_read();
         }
         let due = reading
@@ -216,6 +219,8 @@ struct MergedLogReader<'a> {
     known: BTreeMap<String, usize>,
     merge: Merge<Streaming<LogChunk>>,
     pending_reads: FuturesUnordered<PendingLogRead<'a>>,
+    /// With `--tail` alone, the newest lines of all logs together. They are printed at the end.
+    last_lines: VecDeque<String>,
 }
 
 impl<'a> MergedLogReader<'a> {
@@ -228,11 +233,13 @@ impl<'a> MergedLogReader<'a> {
             known: BTreeMap::new(),
             merge: Merge::new(logs.follow),
             pending_reads: FuturesUnordered::new(),
+            last_lines: VecDeque::new(),
         }
     }
 
     /// Opens new logs, and reopens disconnected ones whose containers are still running.
     fn open_new(&mut self, found: Vec<LogStream>) {
+        let skips_stopped = self.logs.follow && self.logs.tail.is_some() && self.sources.is_empty();
         for of in found {
             let name = of.log_stream_name.clone().unwrap_or_default();
             let runs = of
@@ -241,12 +248,16 @@ impl<'a> MergedLogReader<'a> {
                 .is_some_and(|last| last != "STOPPED");
             let source = match self.known.get(&name) {
                 None => {
+                    let is_skipped = skips_stopped && !runs;
                     self.sources.push(Source {
                         of,
                         printed: Printed::default(),
-                        closed: None,
+                        closed: is_skipped.then_some(Ok(())),
                     });
                     self.known.insert(name, self.sources.len() - 1);
+                    if is_skipped {
+                        continue;
+                    }
                     self.sources.len() - 1
                 }
                 Some(known) => {
@@ -329,7 +340,11 @@ impl<'a> MergedLogReader<'a> {
                     stream: chunk.stream(),
                     context: false,
                 };
-                output::write_exact(&event.render(self.connection.format)?)?;
+                let line = event.render(self.connection.format)?;
+                match self.logs.tail.filter(|_| !self.logs.follow) {
+                    Some(count) => keep_last(&mut self.last_lines, line, count),
+                    None => output::write_exact(&line)?,
+                }
             }
             self.merge.ask(source, Instant::now());
             self.pending_reads.push(Box::pin(next(source, log)));
@@ -360,6 +375,13 @@ impl<'a> MergedLogReader<'a> {
     }
 }
 
+fn keep_last(lines: &mut VecDeque<String>, line: String, count: i32) {
+    lines.push_back(line);
+    if lines.len() > count.unsigned_abs() as usize {
+        lines.pop_front();
+    }
+}
+
 async fn next(source: usize, mut log: Streaming<LogChunk>) -> LogReadResult {
     let next = match log.message().await {
         Ok(chunk) => Ok(chunk.map(|chunk| (chunk, log))),
@@ -384,6 +406,15 @@ fn microseconds(time: SystemTime) -> i64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn tail_keeps_the_newest_lines_of_all_logs() {
+        let mut lines = VecDeque::new();
+        for line in ["deleted", "old", "new"] {
+            keep_last(&mut lines, line.to_owned(), 2);
+        }
+        assert_eq!(lines, ["old", "new"]);
+    }
 
     #[test]
     fn a_time_is_given_as_such_or_as_how_long_ago() {

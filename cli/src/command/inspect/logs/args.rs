@@ -66,9 +66,10 @@ pub(crate) struct Logs {
     /// Run a CloudWatch Logs Insights query on the matches.
     #[arg(long, conflicts_with_all = ["context", "limit", "histogram"])]
     query: Option<String>,
-    /// Show the last N lines of each container's log [default: all].
+    /// Show the last N lines of all logs together [default: all].
     ///
-    /// Filters apply to those lines. To get the newest matches, use --limit.
+    /// With --follow, start with the last N lines of each running container. Filters search only the last N lines of each log. To get
+    /// the newest matches, use --limit.
     #[arg(short = 'n', long, value_name = "LINES", value_parser = value_parser!(i32).range(1..))]
     #[arg(conflicts_with_all = ["until", "context", "limit", "histogram", "query"])]
     pub(super) tail: Option<i32>,
