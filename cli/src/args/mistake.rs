@@ -222,10 +222,11 @@ fn explain(mut error: clap::Error, line: &[OsString]) -> String {
         typed(ContextKind::InvalidArg),
     ]
     .concat();
-    let is_meant = |own: &&str| {
-        *own == word
-            || *own == "*" && error.kind() == ErrorKind::UnknownArgument && !word.starts_with('-')
-    };
+    let is_unknown = matches!(
+        error.kind(),
+        ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand
+    );
+    let is_meant = |own: &&str| *own == word || *own == "*" && is_unknown && !word.starts_with('-');
     let known = MISTAKES
         .iter()
         .find(|(own, words, _)| *own == path && words.iter().any(is_meant));

@@ -43,9 +43,9 @@ pub(crate) async fn expand(
         };
         match full {
             Some(full) if full == name => {}
-            Some(full) if !is_explicit && deletes_unattended(command) => {
+            Some(full) if !is_explicit && destroys_unattended(command) => {
                 return Err(Error::InvalidInput(format!(
-                    "in this folder, {name} means {full}; to delete it without a terminal, use that name"
+                    "in this folder, {name} means {full}; without a terminal, this command needs the full name"
                 )));
             }
             Some(full) => names.extend([(name, full)]),
@@ -74,15 +74,15 @@ pub(crate) async fn expand(
     )
 }
 
-/// A script that means to delete a `web` of its own must not delete the project's.
-fn deletes_unattended(command: &Command) -> bool {
-    let deletes = matches!(
+/// A script that means to delete or overwrite a `web` of its own must not reach the project's.
+fn destroys_unattended(command: &Command) -> bool {
+    let destroys = matches!(
         command,
         Command::Service(service::Command::Delete { .. })
             | Command::Schedule(schedule::Command::Delete(_))
-            | Command::Volume(volume::Command::Delete { .. })
+            | Command::Volume(volume::Command::Delete { .. } | volume::Command::Restore(_))
     );
-    deletes && !std::io::stdin().is_terminal()
+    destroys && !std::io::stdin().is_terminal()
 }
 
 fn is_task_id(name: &str) -> bool {
