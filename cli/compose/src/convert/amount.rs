@@ -14,6 +14,11 @@ pub(super) fn cpu_units(text: &str) -> Option<i32> {
 
 /// Returns seconds, rounded up: `1m30s`, `500ms`, `1.5s`.
 pub(super) fn seconds(text: &str) -> Option<i32> {
+    // Compose has no such unit, and humantime would read a mistyped `5M` as five months.
+    if text.contains('M') {
+        return None;
+    }
+
     // Compose accepts `.5s`, and an unset variable leaves an empty string.
     let zero = if text.is_empty() || text.starts_with('.') {
         "0"
@@ -49,7 +54,7 @@ mod tests {
         for unfit in ["much", "-1m", "1t", "NaN"] {
             assert_eq!(mebibytes(unfit), None, "{unfit}");
         }
-        for unfit in ["10", "soon", "100y", "s"] {
+        for unfit in ["10", "soon", "100y", "s", "5M"] {
             assert_eq!(seconds(unfit), None, "{unfit}");
         }
     }
