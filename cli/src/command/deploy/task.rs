@@ -18,7 +18,7 @@ use crate::command::show_found;
 use crate::views;
 
 /// The maximum number of tasks per DescribeTasks call (an ECS limit).
-pub(crate) const DESCRIBE_BATCH_SIZE: usize = 100;
+const DESCRIBE_BATCH_SIZE: usize = 100;
 const STOPPED: &str = "STOPPED";
 
 #[derive(Debug, Subcommand)]

@@ -183,7 +183,7 @@ async fn look(
 ) -> Result<(Vec<RoleReport>, Option<Victim>), Error> {
     let (roles, services) = (
         role_reports::inspect(connection, InspectHostsRequest::default()).await?,
-        services(connection, connection.cluster.clone()).await?,
+        service::all(connection).await?,
     );
     if let Some(trouble) = plan::trouble(&roles, &all_services(connection).await?) {
         return Err(Error::InvalidInput(format!(
@@ -222,18 +222,9 @@ async fn look(
 async fn all_services(connection: &Connection) -> Result<Vec<Service>, Error> {
     let mut all = Vec::new();
     for cluster in cluster::all_arns(connection).await? {
-        all.extend(services(connection, Some(cluster)).await?);
+        all.extend(service::all(&connection.in_cluster(cluster)).await?);
     }
     Ok(all)
-}
-
-pub(super) async fn services(
-    connection: &Connection,
-    cluster: Option<String>,
-) -> Result<Vec<Service>, Error> {
-    let connection = connection.to_cluster(cluster);
-    let arns = service::arns(&connection).await?;
-    Ok(service::describe(&connection, &arns).await?.services)
 }
 
 async fn carry_out(

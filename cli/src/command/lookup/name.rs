@@ -4,11 +4,11 @@ use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::proto::acm::CertificateSummary;
 use roadstead_client::proto::elb::{
-    DescribeListenersRequest, DescribeListenersResponse, DescribeLoadBalancersRequest,
-    DescribeRulesRequest, DescribeRulesResponse, DescribeTargetGroupsRequest, elb_rpc,
+    DescribeListenersRequest, DescribeListenersResponse, DescribeRulesRequest,
+    DescribeRulesResponse, elb_rpc,
 };
 
-use crate::command::route::certificate;
+use crate::command::route::{certificate, load_balancer, target_group};
 
 fn is_arn(text: &str) -> bool {
     text.starts_with("arn:")
@@ -19,13 +19,7 @@ pub(crate) async fn target_group(connection: &Connection, name: &str) -> Result<
     if is_arn(name) {
         return Ok(name.to_owned());
     }
-    let request = DescribeTargetGroupsRequest {
-        names: vec![name.to_owned()],
-        ..Default::default()
-    };
-    let found = connection
-        .call(elb_rpc::DescribeTargetGroups, &request)
-        .await?;
+    let found = target_group::list(connection, vec![name.to_owned()]).await?;
     let arn = found
         .target_groups
         .into_iter()
@@ -42,13 +36,7 @@ pub(crate) async fn load_balancer(connection: &Connection, name: &str) -> Result
     if is_arn(name) {
         return Ok(name.to_owned());
     }
-    let request = DescribeLoadBalancersRequest {
-        names: vec![name.to_owned()],
-        ..Default::default()
-    };
-    let found = connection
-        .call(elb_rpc::DescribeLoadBalancers, &request)
-        .await?;
+    let found = load_balancer::list(connection, vec![name.to_owned()]).await?;
     let arn = found
         .load_balancers
         .into_iter()

@@ -16,11 +16,7 @@ const FULL_ID_LEN: usize = 32;
 
 /// Resolves a task ID prefix.
 pub(crate) async fn task(connection: &Connection, given: String) -> Result<String, Error> {
-    if !may_be_short(&given) {
-        return Ok(given);
-    }
-    let arns = task::every_arn(connection).await?;
-    only("task", given, &arns)
+    Ok(tasks(connection, vec![given]).await?.remove(0))
 }
 
 /// Resolves task ID prefixes.

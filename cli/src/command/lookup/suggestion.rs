@@ -142,7 +142,10 @@ async fn names(kind: Kind, connection: &Connection) -> Result<Vec<String>, Error
         Kind::Service => of_arns(service::arns(connection).await?),
         Kind::TaskDefinition => of_arns(task_definition::list(connection, None, None).await?),
         Kind::TargetGroup => {
-            let groups = target_group::all(connection).await?.into_iter();
+            let groups = target_group::list(connection, Vec::new())
+                .await?
+                .target_groups
+                .into_iter();
             groups.filter_map(|group| group.target_group_name).collect()
         }
         Kind::LoadBalancer => {

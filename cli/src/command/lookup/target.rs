@@ -6,6 +6,7 @@ use roadstead_client::proto::ecs::Task;
 
 use super::short_id;
 use crate::command::deploy::task::{describe, of_service};
+use crate::views::arn::last_part;
 use crate::views::task::{is_primary, replica_name};
 
 /// Returns the ID of the task that `name` selects. A service takes precedence over a replica with the same name.
@@ -81,8 +82,7 @@ fn best(tasks: &[Task]) -> Option<&Task> {
 }
 
 fn id(task: &Task) -> String {
-    let arn = task.task_arn.as_deref().unwrap_or_default();
-    arn.rsplit('/').next().unwrap_or(arn).to_owned()
+    last_part(task.task_arn()).to_owned()
 }
 
 #[cfg(test)]

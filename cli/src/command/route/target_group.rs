@@ -12,8 +12,8 @@ use roadstead_client::proto::console::{
     DescribeTrafficRequest, DescribeTrafficResponse, console_rpc,
 };
 use roadstead_client::proto::elb::{
-    DeleteTargetGroupRequest, DescribeTargetGroupsRequest, DescribeTargetHealthRequest,
-    TargetGroup, TargetHealthDescription, elb_rpc,
+    DeleteTargetGroupRequest, DescribeTargetGroupsRequest, DescribeTargetGroupsResponse,
+    DescribeTargetHealthRequest, TargetHealthDescription, elb_rpc,
 };
 
 use crate::command::lookup::name;
@@ -120,7 +120,9 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
                 views::elb::target_groups(&response.target_groups)
             })
         }
-        Command::List { names } => list(connection, names).await,
+        Command::List { names } => connection.show(&list(connection, names).await?, |response| {
+            views::elb::target_groups(&response.target_groups)
+        }),
         Command::Health { target_group } => {
             let arn = name::target_group(connection, &target_group).await?;
             let request = DescribeTargetHealthRequest {
@@ -185,26 +187,18 @@ fn target_id(described: &TargetHealthDescription) -> Option<String> {
     Some(address.to_string())
 }
 
-/// Returns every target group.
-pub(crate) async fn all(connection: &Connection) -> Result<Vec<TargetGroup>, Error> {
-    let request = DescribeTargetGroupsRequest::default();
-    let response = connection
-        .call(elb_rpc::DescribeTargetGroups, &request)
-        .await?;
-    Ok(response.target_groups)
-}
-
-async fn list(connection: &Connection, named: Vec<String>) -> Result<(), Error> {
+/// Describes the target groups with these names or ARNs, or all of them.
+pub(crate) async fn list(
+    connection: &Connection,
+    named: Vec<String>,
+) -> Result<DescribeTargetGroupsResponse, Error> {
     let (target_group_arns, names) = named.into_iter().partition(|text| text.starts_with("arn:"));
     let request = DescribeTargetGroupsRequest {
         target_group_arns,
         names,
         ..DescribeTargetGroupsRequest::default()
     };
-    let response = connection
+    connection
         .call(elb_rpc::DescribeTargetGroups, &request)
-        .await?;
-    connection.show(&response, |response| {
-        views::elb::target_groups(&response.target_groups)
-    })
+        .await
 }

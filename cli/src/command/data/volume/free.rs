@@ -4,8 +4,9 @@ use std::time::{Duration, Instant};
 
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
-use roadstead_client::proto::ecs::{DescribeServicesRequest, DescribeTasksRequest, Task, ecs_rpc};
+use roadstead_client::proto::ecs::Task;
 
+use crate::command::deploy::{service, task};
 use crate::views::arn::last_part;
 
 const PAUSE: Duration = Duration::from_millis(500);
@@ -46,16 +47,7 @@ pub(super) async fn tasks(connection: &Connection, volume: &str) -> Result<Vec<T
     let mut volumes = super::list(connection).await?.volumes.into_iter();
     let found = volumes.find(|candidate| candidate.name.as_deref() == Some(volume));
     let tasks = found.map(|volume| volume.task_arns).unwrap_or_default();
-    if tasks.is_empty() {
-        return Ok(Vec::new());
-    }
-    let request = DescribeTasksRequest {
-        cluster: connection.cluster.clone(),
-        tasks,
-        ..Default::default()
-    };
-    let described = connection.call(ecs_rpc::DescribeTasks, &request).await?;
-    Ok(described.tasks)
+    task::describe_all(connection, &tasks).await
 }
 
 /// Returns whether a task is stopping, or will stop because its service's desired count is 0. Tasks on disconnected
@@ -71,12 +63,7 @@ async fn ends(connection: &Connection, task: &Task) -> Result<bool, Error> {
     let Some(service) = group.strip_prefix("service:") else {
         return Ok(false);
     };
-    let request = DescribeServicesRequest {
-        cluster: connection.cluster.clone(),
-        services: vec![service.to_owned()],
-        ..Default::default()
-    };
-    let described = connection.call(ecs_rpc::DescribeServices, &request).await?;
+    let described = service::describe(connection, &[service.to_owned()]).await?;
     Ok(described
         .services
         .iter()

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_base::connection::{Connection, every_page};
 use roadstead_base::error::Error;
-use roadstead_client::proto::console::{ListVolumesRequest, console_rpc, projects_rpc};
+use roadstead_client::proto::console::projects_rpc;
 use roadstead_client::proto::ecs::{
     ContainerInstance, ListContainerInstancesRequest, RegisterTaskDefinitionRequest as Definition,
 };
@@ -16,6 +16,7 @@ use roadstead_compose::project::Project;
 use roadstead_project::storage::{host_paths, shared_volumes, written_host_paths};
 
 use super::record::{self, or_warn};
+use crate::command::data::volume;
 use crate::command::hosts::instance;
 use crate::views::arn::last_part;
 
@@ -111,10 +112,7 @@ pub(super) async fn pin(
     if groups.is_empty() && project.external_volumes.is_empty() {
         return Ok(());
     }
-    let request = ListVolumesRequest {
-        cluster: connection.cluster.clone(),
-    };
-    let volumes = match connection.call(console_rpc::ListVolumes, &request).await {
+    let volumes = match volume::list(connection).await {
         // A denial must not look like a missing volume, for which the advice is to start empty.
         Err(error) if !project.external_volumes.is_empty() && !creates_volumes => {
             return Err(error);

@@ -16,11 +16,11 @@ use roadstead_client::proto::console::{
     DescribeControlPlaneRequest, DescribeNetworkRequest, DiagnoseRequest, console_rpc, hosts_rpc,
     network_rpc,
 };
-use roadstead_client::proto::ecs::{DescribeTaskDefinitionRequest, ecs_rpc};
+use roadstead_client::proto::ecs::Service;
 use serde_json::{Value, json};
 
-use crate::command::deploy::task;
-use crate::command::hosts::{cluster, drill, instance};
+use crate::command::deploy::{service, task, task_definition};
+use crate::command::hosts::{cluster, instance};
 
 const TEXT_FIELDS: &str = "\
     about address agentVersion architecture check checks closedChains clusterArn condition containerInstanceArn containerInstanceId containerName \
@@ -102,30 +102,17 @@ async fn clusters(connection: &Connection) -> Result<Value, Error> {
         let connection = &connection.in_cluster(arn.clone());
         let instances =
             instance::describe_all(connection, &instance::arns(connection, None).await?).await?;
-        let services = drill::services(connection, Some(arn.clone())).await?;
-        let (task_arns, mut tasks, mut definitions) =
-            (task::every_arn(connection).await?, Vec::new(), Vec::new());
+        let services = service::all(connection).await?;
+
         // The stopped tasks are last, and explain the most.
-        for batch in
-            task_arns[task_arns.len().saturating_sub(MAX_TASKS)..].chunks(task::DESCRIBE_BATCH_SIZE)
-        {
-            tasks.extend(task::describe(connection, batch.to_vec()).await?.tasks);
-        }
-        let mut revisions = BTreeSet::new();
-        for service in services
-            .iter()
-            .filter(|service| revisions.insert(service.task_definition()))
-        {
-            let request = DescribeTaskDefinitionRequest {
-                task_definition: service.task_definition.clone(),
-                include: Vec::new(),
-            };
-            definitions.extend(
-                connection
-                    .call(ecs_rpc::DescribeTaskDefinition, &request)
-                    .await?
-                    .task_definition,
-            );
+        let task_arns = task::every_arn(connection).await?;
+        let last = &task_arns[task_arns.len().saturating_sub(MAX_TASKS)..];
+        let tasks = task::describe_all(connection, last).await?;
+
+        let mut definitions = Vec::new();
+        for revision in BTreeSet::from_iter(services.iter().map(Service::task_definition)) {
+            let described = task_definition::describe(connection, revision).await?;
+            definitions.extend(described.task_definition);
         }
         clusters.push(json!({"clusterArn": arn, "instances": instances, "services": services, "taskCount": task_arns.len(), "tasks": tasks, "taskDefinitions": definitions}));
     }

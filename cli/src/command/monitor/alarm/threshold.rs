@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
-use roadstead_client::proto::ecs::{DescribeServicesRequest, Service, ecs_rpc};
+use roadstead_client::proto::ecs::Service;
 use serde_json::{Value, json};
 
 use super::metric;
+use crate::command::deploy::service;
 use crate::views::alarm::COMPARISONS;
 
 const MAX_METRIC_LENGTH: usize = 128;
@@ -183,12 +184,7 @@ pub(crate) fn target_group(service: &Service) -> Result<&str, Error> {
 
 /// Fetches the service that short metric names refer to.
 pub(crate) async fn service(connection: &Connection, name: &str) -> Result<Service, Error> {
-    let request = DescribeServicesRequest {
-        cluster: connection.cluster.clone(),
-        services: vec![name.to_owned()],
-        ..Default::default()
-    };
-    let mut response = connection.call(ecs_rpc::DescribeServices, &request).await?;
+    let mut response = service::describe(connection, &[name.to_owned()]).await?;
     response
         .services
         .pop()

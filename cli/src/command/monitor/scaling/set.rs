@@ -5,12 +5,12 @@ use std::time::Duration;
 use roadstead_base::connection::{Connection, Transaction, json_output};
 use roadstead_base::error::Error;
 use roadstead_client::proto::ecs::Service;
-use roadstead_client::proto::elb::{DescribeTargetGroupsRequest, elb_rpc};
 use serde_json::{Value, json};
 
 use super::{Capacity, alarm_of, describe};
 use crate::command::monitor::alarm::metric::warn_if_unpublished;
 use crate::command::monitor::alarm::threshold::{self, Reading, Threshold};
+use crate::command::route::target_group;
 
 const TRACKED: [(&str, &str); 3] = [
     ("cpu", "ECSServiceAverageCPUUtilization"),
@@ -155,13 +155,7 @@ async fn tracking(
 
 /// Returns `app/NAME/ID/targetgroup/NAME/ID` for the ARN of a target group.
 async fn label(connection: &Connection, arn: &str) -> Result<String, Error> {
-    let request = DescribeTargetGroupsRequest {
-        target_group_arns: vec![arn.to_owned()],
-        ..Default::default()
-    };
-    let response = connection
-        .call(elb_rpc::DescribeTargetGroups, &request)
-        .await?;
+    let response = target_group::list(connection, vec![arn.to_owned()]).await?;
     let group = threshold::resource(arn);
     let balancer = response
         .target_groups
