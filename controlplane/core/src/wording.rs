@@ -28,6 +28,7 @@ pub(crate) const NO_INSTANCES: &str = "No Container Instances were found in your
 pub(crate) const UNABLE_TO_START: &str = "is unable to consistently start tasks successfully.";
 pub(crate) const UNABLE_TO_PLACE: &str = "was unable to place a task because";
 const MAKE_ROOM: &str = " Add a host, reserve less, give other services low priority, or let old tasks stop first. \
+    In a Compose file, `mem_limit` reserves its whole amount unless you set a lower `mem_reservation`. \
     See docs/guides/capacity.md#when-a-task-does-not-fit.";
 const SEE_PLACEMENT: &str = " See docs/guides/troubleshooting.md#a-task-cannot-be-placed.";
 const SEE_STOPS: &str = " See docs/guides/troubleshooting.md#a-task-keeps-stopping.";

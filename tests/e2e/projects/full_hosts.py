@@ -53,7 +53,7 @@ with requests(get) as statuses:
     edit("compose.yaml", "x-roadstead: {release: sleep 0}", "")
     edit("compose.yaml", f"{half}m", f"{3 * half}m")
     output = ctl("up --progress-timeout 5s", code=None)
-    contains(output, "insufficient memory", "Add a host, reserve less", "rolled back")
+    contains(output, "insufficient memory", "Add a host, reserve less", "mem_reservation", "rolled back")
     assert serving("shop-web", HOSTS[:3]) == before
 
     contains(ctl(f"task move {before[0]}", code=None), "it fits on no other host")

@@ -76,5 +76,5 @@ assert "release 2 of shop" in [event.get("via") for event in query("audit --acti
 
 contains(ctl("task run --service web --wait -- sh -c 'echo once $VERSION'"), "once v2")
 ctl("service update worker --desired-count 0")
-contains(ctl("service delete worker --force", code=1), "not found")
+contains(ctl("service delete worker --force", code=1), "worker means shop-worker")
 assert query("service describe worker")["services"][0]["desiredCount"] == 0

@@ -78,7 +78,7 @@ def preview():
 def login_and_limit():
     step("a login replaces the password, and a rate limit counts the clients of a proxy")
     edit("compose.yaml", "      password: ${ADMIN_PASSWORD}\n", "".join(f"      {line}\n" for line in LOGIN.splitlines()))
-    edit("compose.yaml", "rate_limit: 100", "rate_limit: 1")
+    edit("compose.yaml", "rate_limit: 100", "rate_limit: 1\n      burst: 1")
     run("env LOGIN_SECRET=from-the-provider ctl up --secret LOGIN_SECRET")
     assert not re.search("open-sesame|from-the-provider", ctl("exec admin -- env"))
     contains(get("admin.shop.example/", "-u me:open-sesame", output="%{redirect_url}"), "https://id.example/authorize?", "client_id=shop")
