@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds the images storefront:1 to storefront:3 from the Next.js application in the folder nextjs, on conda-forge's Node.js.
+# Builds the images storefront:1 to storefront:3 from docs/examples/nextjs, on conda-forge's Node.js.
 # The builds take minutes, so they are cached with the image.
 set -euo pipefail
 
@@ -18,9 +18,10 @@ chroot "$root" /bin/busybox --install -s /bin
 online micromamba create --quiet --yes --prefix "$root/opt/node" --channel conda-forge nodejs=26.10.0
 rm -rf "${root:?}"/opt/node/{conda-meta,include,share,lib/node_modules,lib/*.a}
 
-cp -r "$here/nextjs" "$work/source"
-online npm install --loglevel error --no-audit --no-fund --no-save --ignore-scripts --prefix "$work/source" \
-    next@16.5.3 react@19.3.1 react-dom@19.3.1
+cp -r "$here/../../docs/examples/nextjs" "$work/source"
+mv "$work/source/app/page.js" "$work/source/app/home.js"
+cp "$here/nextjs/page.js" "$work/source/app"
+online npm install --loglevel error --no-audit --no-fund --no-save --ignore-scripts --prefix "$work/source"
 
 images=()
 mkdir "$root/app"
@@ -39,5 +40,8 @@ for version in 1 2 3; do
     images+=("storefront:$version" '{"Cmd": ["node", "server.js"], "WorkingDir": "/app/'"$version"'", "ExposedPorts": {"3000/tcp": {}},
         "Env": ["PATH=/opt/node/bin:/usr/bin:/bin", "HOSTNAME=0.0.0.0", "NEXT_TELEMETRY_DISABLED=1"]}')
 done
+
+# The image optimiser is large, and the example has no images.
+rm -rf "${root:?}/app/node_modules/@img"
 
 "$here/save.sh" "$root" "$1" "${images[@]}"

@@ -22,6 +22,12 @@ async fn django_site() -> anyhow::Result<()> {
 
 #[tokio::test]
 #[ignore = "takes many minutes: `make test-applications`, `make test-long`"]
+async fn django_store() -> anyhow::Result<()> {
+    run("django_store", &["django", "postgres"]).await
+}
+
+#[tokio::test]
+#[ignore = "takes many minutes: `make test-applications`, `make test-long`"]
 async fn vite_site() -> anyhow::Result<()> {
     run("vite_site", &["webserver"]).await
 }

@@ -1,4 +1,4 @@
-"""Next.js with a server action, in Chromium. tests/images/nextjs has the application.
+"""docs/examples/nextjs: Next.js with a server action, in Chromium. tests/images/nextjs.sh builds it.
 
 An open tab presses a form's button and never reloads. It posts an action ID that only its own build knows, so it must stay on the old
 tasks while they run. Its later errors are expected, and must not roll the release back. The bad release responds to each page with 500.
@@ -14,4 +14,6 @@ clients = [
 ]
 
 images.load("nextjs")
-runner.main(Application("nextjs", "storefront", "web", clients, web_service="web", web_port=3000, scenarios=RELEASES, ways=("up",)))
+runner.main(
+    Application("nextjs", "storefront", "web", clients, example="nextjs", web_service="web", web_port=3000, scenarios=RELEASES, ways=("up",))
+)

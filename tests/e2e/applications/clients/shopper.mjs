@@ -20,7 +20,7 @@ function newBrowser(name) {
 
 /** Waits for the form's status, and returns the version in it. */
 async function readStatus(page, attempt, expected) {
-  const status = await page.locator(`output[data-attempt="${attempt}"]`).textContent();
+  const status = await page.locator(`output[data-item="${attempt}"]`).textContent();
   const [word, version] = status.split(" ");
   assert(word === expected, status);
   return { version };

@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 FOLDER = Path(__file__).parents[1]
+EXAMPLES = Path(__file__).parents[4] / "docs/examples"
 # The clients' tasks mount FOLDER here.
 MOUNT = "/applications"
 DOMAIN = "shop.example"
@@ -61,6 +62,8 @@ class Application:
     service: str
     clients: list[Client]
     replicas: int = 2
+    # The project in EXAMPLES that supplies compose.yaml instead. The files of `folder` are added to it.
+    example: str | None = None
     # The Compose service that serves DOMAIN, and its port.
     web_service: str | None = None
     web_port: int = 80

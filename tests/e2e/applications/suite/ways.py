@@ -8,7 +8,7 @@ from string import Template
 from harness import ROOT
 from testkit import ctl, query, run
 
-from .application import DOMAIN, FOLDER, MOUNT, OLD
+from .application import DOMAIN, EXAMPLES, FOLDER, MOUNT, OLD
 from .tasks import TIMEOUT
 
 # Each host has an idle task in which clients can run, so that either host can be drained.
@@ -30,9 +30,13 @@ class Compose:
 
     def create(self):
         shutil.copytree(FOLDER / self.application.folder, self.folder)
+        if self.application.example:
+            shutil.copytree(EXAMPLES / self.application.example, self.folder, dirs_exist_ok=True)
+
         idle = {"command": IDLE_COMMAND, "init": True, "volumes": [f"{FOLDER}:{MOUNT}:ro"], "deploy": {"mode": "global"}}
         clients = {program.service: {"image": program.image, **idle} for program in self.application.programs if program.image}
-        (self.folder / "compose.override.yaml").write_text(json.dumps({"services": clients}))
+        if clients:
+            (self.folder / "compose.override.yaml").write_text(json.dumps({"services": clients}))
 
         web = self.application.web_service
         run(self.release(OLD) + (f" --host {DOMAIN} --service {web} --port {self.application.web_port}" if web else ""), timeout=TIMEOUT)

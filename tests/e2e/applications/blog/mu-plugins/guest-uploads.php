@@ -1,7 +1,8 @@
 <?php
 // Lets visitors upload a file, and adds the release's version to each response.
 
-// The site checks for no updates, and sends no mail.
+// The site runs no scheduled events, checks for no updates, and sends no mail.
+define('DISABLE_WP_CRON', true);
 add_filter('pre_http_request', fn () => new WP_Error('offline', 'Outgoing requests are disabled.'));
 add_filter('pre_wp_mail', '__return_false');
 

@@ -1,4 +1,7 @@
-"""The application of team.py: a web server that takes orders, and a worker that ships them."""
+"""A web server that takes orders, a worker that ships them, and their migration.
+
+Each response shows the version, the log level, the payment key and the number of shipped orders. Use only made-up keys.
+"""
 
 import contextlib
 import os

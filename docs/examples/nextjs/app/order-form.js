@@ -5,19 +5,19 @@ import { placeOrder } from "./actions";
 
 export default function OrderForm() {
   const [status, setStatus] = useState({});
-  useEffect(() => setStatus({ attempt: "none", text: `Ready ${process.env.NEXT_PUBLIC_VERSION}` }), []);
+  useEffect(() => setStatus({ item: "none", text: `Ready ${process.env.NEXT_PUBLIC_VERSION}` }), []);
 
-  // The form survives an error, so a stale tab can keep posting its action ID.
+  // A tab that outlives its build gets an error here. Show it, because an uncaught one replaces the whole page.
   async function submit(form) {
     const text = await placeOrder(form).then((version) => `Ordered ${version}`, String);
-    setStatus({ attempt: form.get("attempt"), text });
+    setStatus({ item: form.get("item"), text });
   }
 
   return (
     <form action={submit}>
-      <input name="attempt" />
+      <input name="item" aria-label="Item" />
       <button>Order</button>
-      <output data-attempt={status.attempt}>{status.text}</output>
+      <output data-item={status.item}>{status.text}</output>
     </form>
   );
 }

@@ -1,0 +1,6 @@
+from django.db import models
+
+
+class Order(models.Model):
+    item = models.TextField()
+    is_shipped = models.BooleanField(default=False)

@@ -1,1 +1,0 @@
-export default { output: "standalone", outputFileTracingExcludes: { "*": ["node_modules/@img/**"] } };
