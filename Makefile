@@ -255,7 +255,7 @@ lint:
 	tests/setup.sh build check
 	cargo fmt --all --check
 	PATH=$$PATH:$(CURDIR)/target/conda/bin cargo deny --locked check licenses sources bans
-	target/javascript/node_modules/.bin/prettier --check controlplane/console/web packaging/docs/theme/assets/*.{js,css} tests/e2e/applications tests/e2e/console tests/javascript
+	target/javascript/node_modules/.bin/prettier --check controlplane/console/web packaging/docs/theme/assets/*.{js,css} docs/examples/nextjs tests/e2e/applications tests/e2e/console tests/javascript
 	tests/javascript/lint.sh
 	PATH=$$PATH:$(CURDIR)/target/conda/bin:$(CURDIR)/target/python/bin ruff check --cache-dir target/ruff
 	mypy --strict --no-site-packages --disable-error-code import --cache-dir target/mypy packaging/docs packaging/recipes/postgres/db packaging/release

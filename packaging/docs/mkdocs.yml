@@ -47,6 +47,11 @@ nav:
       - getting-started/tutorial.md
       - getting-started/installation.md
       - getting-started/moving-from-ecs.md
+      - Examples:
+          - examples/README.md
+          - examples/django.md
+          - examples/nextjs.md
+          - examples/wordpress.md
   - Guides:
       - Deploy a project:
           - guides/up.md
@@ -134,6 +139,7 @@ nav:
           - guides/express.md
   - Concepts:
       - Overview: concepts/overview.md
+      - concepts/release.md
       - concepts/guarantees.md
       - concepts/network.md
       - concepts/security.md

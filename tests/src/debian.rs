@@ -30,6 +30,9 @@ pub fn archive(name: &str) -> anyhow::Result<PathBuf> {
     inputs.extend(
         (name == "patroni").then(|| tests.join("../packaging/recipes/postgres/Dockerfile")),
     );
+    if name == "nextjs" {
+        inputs.extend(files(&tests.join("../docs/examples/nextjs"))?);
+    }
     for file in inputs {
         sum.update(fs::read(&file)?);
     }

@@ -12,6 +12,7 @@ from harness import HOSTS, ROOT, edit, https, isolate_builders, project, request
 from testkit import contains, ctl, eventually, query, run
 
 PAGE = (Path(__file__).parents[3] / "docs/guides/environments.md").read_text()
+APPLICATION = (Path(__file__).parents[3] / "docs/examples/python/app.py").read_text()
 ARCHIVES = dict(json.loads(os.environ["ARCHIVES"]))
 DOCKERFILE = """FROM localhost/django
 WORKDIR /app
@@ -65,7 +66,7 @@ def set_up():
     run(f"git init --quiet --bare --initial-branch main {ROOT}/shop.git")
     clone("alice")
     compose = re.search(r"```yaml\n(.*?)```", PAGE, re.DOTALL)[1]
-    project("alice/shop", {"compose.yaml": compose, "Dockerfile": DOCKERFILE, "app.py": (Path(__file__).parent / "team_app.py").read_text()})
+    project("alice/shop", {"compose.yaml": compose, "Dockerfile": DOCKERFILE, "app.py": APPLICATION})
     commit("alice", "Open the shop")
     shell("alice", "git push --quiet origin main")
 
