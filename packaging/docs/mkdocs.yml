@@ -188,6 +188,8 @@ nav:
               - design/0045-full-hosts.md
               - design/0047-jobs.md
               - design/0051-stacks.md
+              - design/0052-clients-of-acme-and-aws.md
+              - design/0053-user-input.md
               - design/0025-roles-take-orders.md
               - design/0026-a-million-tasks.md
               - design/0049-cost-follows-the-change.md
