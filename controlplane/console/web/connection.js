@@ -13,7 +13,7 @@ const LARGEST_INPUT = 128 * 1024;
 export const connection = store({ state: "connecting", epoch: 0 });
 
 const calls = new Map();
-let socket, credentials, retry;
+let socket, credentials, sentToken, retry;
 const queue = [];
 let freeSlots = 32;
 let heardAt = 0;
@@ -30,14 +30,35 @@ const failure = (code, message) => Object.assign(new Error(message), { code });
 export function connect(login = credentials) {
   hangUp();
   credentials = login;
-  const token = localStorage.getItem(TOKEN);
-  if (!login && !token) return update({ state: "out" });
+  sentToken = localStorage.getItem(TOKEN);
+  if (login) update({ loginError: undefined });
+  if (!login && !sentToken) return update({ state: "out" });
   heardAt = Date.now();
-  socket = new WebSocket(new URL("socket", location.href).href.replace(/^http/, "ws"));
-  socket.onopen = () => socket.send(JSON.stringify(login ?? { token }));
+  socket = openSocket();
+  socket.onopen = () => socket.send(JSON.stringify(login ?? { token: sentToken }));
   socket.onmessage = (event) => receive(JSON.parse(event.data));
   socket.onclose = () => lose();
 }
+
+const openSocket = () => new WebSocket(new URL("socket", location.href).href.replace(/^http/, "ws"));
+
+/** A browser has one session, so that logging out ends all its access. A new login ends the session that it replaces. */
+function replaceSession(token) {
+  const replaced = localStorage.getItem(TOKEN);
+  localStorage.setItem(TOKEN, token);
+  if (!replaced) return;
+
+  const other = openSocket();
+  other.onopen = () => other.send(JSON.stringify({ token: replaced }));
+  other.onmessage = ({ data }) => {
+    const message = JSON.parse(data);
+    if (message.token) other.send(JSON.stringify({ call: { id: 1, operation: "LogOut", input: "{}" } }));
+    else if ("id" in message) other.close();
+  };
+}
+
+// Another tab has logged in or out.
+addEventListener("storage", ({ key }) => [TOKEN, null].includes(key) && !credentials && connect());
 
 export async function logOut() {
   await call("LogOut");
@@ -54,13 +75,15 @@ function receive({ id, error, ...message }) {
     calls.get(id)?.onEnd(error && failure(error.code, error.message));
     calls.delete(id);
   } else if (message.token) {
+    if (credentials) replaceSession(message.token);
     credentials = undefined;
-    localStorage.setItem(TOKEN, message.token);
-    connection.set({ state: "live", name: message.name, epoch: connection.get().epoch + 1 });
+    const { epoch, loginError } = connection.get();
+    connection.set({ state: "live", name: message.name, epoch: epoch + 1, loginError });
   } else if (error?.code === "NotLoggedIn") {
-    if (!credentials) localStorage.removeItem(TOKEN);
+    // Another tab may have stored a newer session meanwhile.
+    if (!credentials && localStorage.getItem(TOKEN) === sentToken) localStorage.removeItem(TOKEN);
+    update({ reason: error.message, loginError: credentials && localStorage.getItem(TOKEN) ? error.message : undefined });
     credentials = undefined;
-    update({ reason: error.message });
     connect();
   } else if (error) {
     lose(error.message);

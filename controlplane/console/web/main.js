@@ -80,6 +80,7 @@ function Console({ status }) {
         <span class="badge ${health}">${word}</span>
       </div>
       ${stale && html`<p class="banner" role="alert">${stale}</p>`}
+      ${status.loginError && status.name && html`<p class="banner" role="alert">${status.loginError} You are still logged in as ${caller(status.name)}.</p>`}
     </header>
     <main class=${stale && "stale"}>
       <${Loaded} result=${live}>
