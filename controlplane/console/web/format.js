@@ -39,6 +39,9 @@ export function time(seconds) {
   return date.toDateString() === new Date().toDateString() ? clock : `${day} ${clock}`;
 }
 
+/** Drops the newlines that Enter adds to a value of one line. A value of several lines, such as a key, stays as it is. */
+export const withoutFinalNewline = (text = "") => text.replace(/^([^\r\n]*)[\r\n]+$/, "$1");
+
 /** Quotes a word for a POSIX shell. */
 export const quote = (word) => (/^[\w@%+:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
 

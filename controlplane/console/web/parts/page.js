@@ -43,7 +43,12 @@ export const Failure = ({ error }) => error && html`<p class="note down lines" r
 /** Gives the data of a hook to the function that is its child. `missing` stands for `null`. */
 export function Loaded({ result: { data, error }, missing, children }) {
   if (error?.code?.startsWith("AccessDenied"))
-    return html`<div class="note idle" role="alert"><b>You do not have permission to view this.</b><small>${error.message}</small></div>`;
+    return html`
+      <div class="note idle" role="alert">
+        <b>You do not have permission to view this.</b>
+        <details><summary>Details for your admin</summary><small>${error.message}</small></details>
+      </div>
+    `;
   if (error) return html`<${Failure} error=${error} />`;
   if (data === undefined) return html`<p class="muted" aria-busy="true">Loading…</p>`;
   return data === null ? html`<p class="note idle">${missing}</p>` : children(data);

@@ -4,9 +4,10 @@ import { now } from "../connection.js";
 import { useLive } from "../data.js";
 import { bytes, plural, sh, shortId, time } from "../format.js";
 import { link, setQuery } from "../route.js";
-import { html, useMemo, useState } from "../view.js";
+import { html, useLayoutEffect, useMemo, useState } from "../view.js";
 import { Command } from "./action.js";
 import { Field, Form } from "./field.js";
+import { findRow } from "./health.js";
 import { Follow, Line } from "./log.js";
 import { Failure, Table } from "./page.js";
 
@@ -57,13 +58,15 @@ function Histogram({ start, step, counts }) {
   `;
 }
 
-function Match({ cluster, wanted, match: { task, container, logStreamName, before = [], event, after = [] } }) {
+function Match({ cluster, overview, wanted, match: { service, task, container, logStreamName, before = [], event, after = [] } }) {
   const line = ({ timestamp, message }) => ({ at: timestamp / 1000, text: message });
   const context = (events) => html`<div class="muted">${events.map((event) => html`<${Line} line=${line(event)} />`)}</div>`;
   const source = logStreamName.endsWith(task)
     ? html`<a href=${link(["task", cluster, task])}>${shortId(task)}/${container}</a>`
     : logStreamName;
-  return html`<div class="log">${source}${context(before)}<${Line} line=${line(event)} wanted=${wanted} />${context(after)}</div>`;
+  const project = overview && findRow(overview, "service", cluster, service)?.project;
+  const owner = overview && service && html`<b>${project ? `${service} in project ${project}` : service}</b> `;
+  return html`<div class="log"><div>${owner}${source}</div>${context(before)}<${Line} line=${line(event)} wanted=${wanted} />${context(after)}</div>`;
 }
 
 function QueryResult({ columns, rows = [] }) {
@@ -71,7 +74,7 @@ function QueryResult({ columns, rows = [] }) {
   return html`<${Table} rows=${rows} columns=${cells} empty="The query returned no rows." />`;
 }
 
-function Results({ request, seconds }) {
+function Results({ request, seconds, overview }) {
   const since = useMemo(() => (seconds ? Math.floor(1000 * (now() - seconds)) : undefined), [seconds]);
   const { data, error, done } = useLive("SearchLogs", { since, context: CONTEXT, intervals: INTERVALS, ...request }, fold);
   const { matches = [], notes = [], histogram, table, scannedBytes = 0, totalBytes = 0 } = data ?? {};
@@ -85,13 +88,14 @@ function Results({ request, seconds }) {
     ${notes.map((note) => html`<p class="note degraded">${note}</p>`)}
     ${total > 0 && html`<${Histogram} ...${histogram} />`}
     ${table && html`<${QueryResult} ...${table} />`}
-    ${matches.toReversed().map((match) => html`<${Match} cluster=${request.cluster} wanted=${request.text} match=${match} />`)}
+    ${matches.toReversed().map((match) => html`<${Match} cluster=${request.cluster} overview=${overview} wanted=${request.text} match=${match} />`)}
   `;
 }
 
 /** The logs of services, groups or tasks. With `follows`, it shows the live log of the first name until the user searches. */
-export function Log({ cluster, names, project, follows, query: { text, since, mode: modeName, from, until } }) {
+export function Log({ cluster, names, project, follows, overview, query: { text, since, mode: modeName, from, until } }) {
   const [typed, setTyped] = useState(text);
+  useLayoutEffect(() => setTyped(text), [text]);
   const [round, setRound] = useState(0);
   const mode = MODES.get(modeName) ?? MODES.get("");
   const interval = [from, until].every((value) => /^\d{1,14}$/.test(value)) && { since: Number(from), until: Number(until) };
@@ -123,7 +127,7 @@ export function Log({ cluster, names, project, follows, query: { text, since, mo
       <button class="quiet">Search</button>
     <//>
     ${interval && html`<p><button class="quiet" onClick=${() => search(text)}>Show the whole time range</button></p>`}
-    ${isLive ? html`<${Follow} cluster=${cluster} name=${names[0]} />` : html`<${Results} key=${round} request=${request} seconds=${Number(since)} />`}
+    ${isLive ? html`<${Follow} cluster=${cluster} name=${names[0]} />` : html`<${Results} key=${round} overview=${overview} request=${request} seconds=${Number(since)} />`}
     <${Command} text=${words.filter(Boolean).join(" ")} />
   `;
 }

@@ -18,12 +18,23 @@ const ROLES = {
   viewer: "A viewer can read configuration, logs and metrics.",
   operator: "An operator can deploy services and open shells.",
   admin: "An admin has full access.",
-  none: "This removes the role. Roles with another scope remain.",
+  none: "",
 };
 
-/** @type {(clusters: string[], person?: Person) => Form} */
+/** @param {Grant} grant */
+const describeGrant = ({ role, cluster, group }) => `${capital(role)} in ${cluster ?? "all clusters"}${group ? ` (through ${group})` : ""}`;
+
+/** @type {(verb: string, grants: Grant[]) => string | false} */
+const sentence = (verb, grants) => grants.length > 0 && `${verb}: ${grants.map(describeGrant).join(", ")}.`;
+
+/**
+ * With `person`, the role replaces all of that person's own roles. Otherwise it replaces only the role in its scope.
+ * @type {(clusters: string[], person?: Person) => Form}
+ */
 function grant(clusters, person) {
-  const current = person?.grants?.find(({ group }) => !group);
+  const own = person?.grants?.filter(({ group }) => !group) ?? [];
+  const inherited = person?.grants?.filter(({ group }) => group) ?? [];
+  const [current] = own;
   return {
     initial: {
       name: person?.name ?? "",
@@ -44,13 +55,23 @@ function grant(clusters, person) {
       field("role", "Role", { options: Object.keys(ROLES).filter((role) => person || role !== "none") }),
       field("cluster", "Scope", { required: false, options: [["", "All clusters"], ...clusters] }),
     ],
-    change: ({ name, kind, role, cluster }) => ({
-      label: person ? "Change role" : "Grant role",
-      command:
-        sh`ctl operator grant ${name} --role ${role}` + (kind === "group" ? " --group" : "") + (cluster && sh` --cluster ${cluster}`),
-      calls: [["PutOperator", { [kind]: name, role, cluster: cluster || undefined }]],
-      effect: ROLES[role],
-    }),
+    change({ name, kind, role, cluster }) {
+      const scope = cluster || undefined;
+      const removals = own.filter((old) => old.cluster !== scope).map((old) => ({ role: "none", cluster: old.cluster }));
+      // The global role changes last, because admins need it to change their own other roles.
+      const steps = [{ role, cluster: scope }, ...removals].sort((a, b) => Number(!a.cluster) - Number(!b.cluster));
+      const command = (/** @type {Grant} */ step) =>
+        sh`ctl operator grant ${name} --role ${step.role}` +
+        (kind === "group" ? " --group" : "") +
+        (step.cluster ? sh` --cluster ${step.cluster}` : "");
+      const removed = own.filter((old) => old.cluster !== scope || old.role.toLowerCase() !== role);
+      return {
+        label: person ? "Change role" : "Grant role",
+        command: steps.map(command).join("\n"),
+        calls: steps.map((step) => ["PutOperator", { [kind]: name, ...step }]),
+        effect: [ROLES[role], sentence("Removes", removed), sentence("Keeps", inherited)].filter(Boolean).join(" "),
+      };
+    },
   };
 }
 
@@ -62,9 +83,6 @@ const remove = (name) =>
     calls: [["DeleteOperator", { name }]],
     effect: "The user's certificates, access keys and console logins stop working immediately.",
   });
-
-/** @param {Grant} grant */
-const describeGrant = ({ role, cluster, group }) => `${capital(role)} in ${cluster ?? "all clusters"}${group ? ` (through ${group})` : ""}`;
 
 /** @param {PageProperties} page */
 export function People({ overview: { clusters } }) {

@@ -1,6 +1,6 @@
 // The names of secrets and parameters. The server lets pages write a value, but never read one.
 
-import { sh, time } from "../../format.js";
+import { sh, time, withoutFinalNewline } from "../../format.js";
 import { DialogButton, destructive, rowButtons } from "../../parts/dialog.js";
 import { Page, Section } from "../../parts/page.js";
 import { list, useList } from "../../parts/resources.js";
@@ -35,7 +35,7 @@ const setSecret = (existing) => ({
       label: existing ? "Set value" : "Create secret",
       command: sh`ctl secret set ${name}`,
       needs: [[operation, input]],
-      calls: [[operation, { ...input, SecretString: value }]],
+      calls: [[operation, { ...input, SecretString: withoutFinalNewline(value) }]],
       effect: existing && SET_EFFECT,
     };
   },
@@ -50,7 +50,7 @@ const setParameter = (existing) => ({
       label: existing ? "Set value" : "Create parameter",
       command: sh`ctl parameter set ${name} --type ${input.Type}`,
       needs: [["ssm:PutParameter", input]],
-      calls: [["ssm:PutParameter", { ...input, Value: value }]],
+      calls: [["ssm:PutParameter", { ...input, Value: withoutFinalNewline(value) }]],
       effect: existing && SET_EFFECT,
     };
   },

@@ -22,7 +22,7 @@ import { html } from "../../view.js";
  * @property {{OutputKey: string, OutputValue: string}[]} [Outputs]
  * @typedef {object} Entry A resource or an event.
  * @property {string} LogicalResourceId
- * @property {string} PhysicalResourceId
+ * @property {string} [PhysicalResourceId]
  * @property {string} ResourceType
  * @property {string} ResourceStatus
  * @property {string} [ResourceStatusReason]
@@ -80,7 +80,7 @@ export function Stacks({ name }) {
 }
 
 /** @param {Entry} resource */
-function physicalId({ ResourceType, PhysicalResourceId: id }) {
+function physicalId({ ResourceType, PhysicalResourceId: id = "" }) {
   const [, first, second] = id.split("/");
   if (ResourceType === "AWS::ECS::Service" && second) return html`<a href=${link(["service", first, second])}>${second}</a>`;
   if (ResourceType === "AWS::CloudFormation::Stack" && first) return stackLink(id);
@@ -112,15 +112,31 @@ function details(stack) {
   `;
 }
 
+/**
+ * Returns the first failure of each resource in the stack's last operation, oldest first.
+ * @type {(id: string, events: Entry[]) => Entry[]}
+ */
+function lastFailures(id, events) {
+  const start = events.findIndex((event) => event.PhysicalResourceId === id && event.ResourceStatusReason === "User Initiated");
+  const operation = start < 0 ? events : events.slice(0, start);
+  const failures = operation.filter((event) => event.PhysicalResourceId !== id && event.ResourceStatus.endsWith("FAILED")).reverse();
+  return [...Map.groupBy(failures, (event) => event.LogicalResourceId).values()].map(([first]) => first);
+}
+
 /** @param {{id: string}} properties */
 function Entries({ id }) {
   /** @type {Result<Entry[]>} */
   const resources = useList("cloudformation:DescribeStackResources", { StackName: id }, "StackResources");
-  /** @type {Result<{StackEvents: Entry[]}>} */
-  const events = useResource("cloudformation:DescribeStackEvents", { StackName: id });
+  /** @type {Result<Entry[]>} */
+  const events = useList("cloudformation:DescribeStackEvents", { StackName: id }, "StackEvents");
+
+  // A rollback deletes or restores the resource that has failed, so only the events still have its failure.
+  const failures = lastFailures(id, events.data ?? []);
+  const hasFailed = (/** @type {Entry} */ resource) => failures.some((event) => event.LogicalResourceId === resource.LogicalResourceId);
+  const rows = resources.data && [...failures, ...resources.data.filter((resource) => !hasFailed(resource))];
 
   const resourceTable = list({
-    result: resources,
+    result: { ...resources, data: rows },
     name: (resource) => `${resource.LogicalResourceId} ${resource.ResourceType}`,
     columns: {
       "Logical ID": (resource) => resource.LogicalResourceId,
@@ -132,7 +148,7 @@ function Entries({ id }) {
     empty: "No resources.",
   });
   const eventTable = list({
-    result: { ...events, data: events.data?.StackEvents },
+    result: events,
     name: (event) => `${event.LogicalResourceId} ${event.ResourceStatus} ${event.EventId}`,
     columns: {
       Resource: (event) => event.LogicalResourceId,
@@ -142,7 +158,7 @@ function Entries({ id }) {
     below: (event) => remark(event.ResourceStatusReason),
     empty: "No events.",
   });
-  return html`<${Section} title="Resources">${resourceTable}<//><${Section} title="Recent events">${eventTable}<//>`;
+  return html`<${Section} title="Resources">${resourceTable}<//><${Section} title="Events">${eventTable}<//>`;
 }
 
 /** @param {PageProperties} page A service's tag has only the name of its stack. */
