@@ -1,7 +1,10 @@
 // Every button that changes something, as a value. parts/action.js draws it.
 //
 //   label     what the button says          command   what does the same in a shell
-//   calls     [operation, input], in order; an input may be a function of the answers so far
+//   calls     [operation, input], in order
+//   release   in place of calls: a request whose dry run is shown, and then submitted
+//   conflict  a function of that dry run that returns why the form does not submit it
+//   isIncomplete   the form lacks a value, so there is no dry run yet
 //   needs     the calls that policies are asked about, where these are others
 //   plan      the request of `ctl plan`     effect    what follows, where no plan can tell
 //   danger    it asks once more
@@ -50,12 +53,29 @@ export const resume = ({ cluster, service }, { serviceDeploymentArn }, { hookId 
   effect: "The deployment resumes.",
 });
 
-export const deleteService = ({ cluster, service }) => ({
-  label: "Delete service",
+/** Auto scaling belongs to the service's name, so it would outlive the service. */
+export function deleteService({ cluster, service }, hasScaling) {
+  const first = hasScaling ? [endScaling({ cluster, service })] : [];
+  return {
+    label: "Delete service",
+    danger: true,
+    command: [...first.map(({ command }) => command), sh`ctl service delete ${service} --force --cluster ${cluster}`].join("\n"),
+    calls: [...first.flatMap(({ calls }) => calls), ["ecs:DeleteService", { cluster, service, force: true }]],
+    effect: "All its tasks drain and stop. Its task definitions, volumes and logs are kept.",
+  };
+}
+
+export const endScaling = ({ cluster, service }) => ({
+  label: "Turn off auto scaling",
   danger: true,
-  command: sh`ctl service delete ${service} --force --cluster ${cluster}`,
-  calls: [["ecs:DeleteService", { cluster, service, force: true }]],
-  effect: "All its tasks drain and stop. Its task definitions, volumes and logs are kept.",
+  command: sh`ctl scaling delete ${service} --cluster ${cluster}`,
+  calls: [
+    [
+      "application-autoscaling:DeregisterScalableTarget",
+      { ServiceNamespace: "ecs", ScalableDimension: "ecs:service:DesiredCount", ResourceId: `service/${cluster}/${service}` },
+    ],
+  ],
+  effect: "Its scaling policies and scheduled actions are deleted. The number of tasks stays as it is.",
 });
 
 export const stopTask = (cluster, task, service) => ({
@@ -105,94 +125,3 @@ export const registerDefinition = (json) => ({
   command: `ctl task-definition register - <<< ${quote(json.includes("//") ? json : json.replace(/\s*\n\s*/g, " "))}`,
   calls: [["ecs:RegisterTaskDefinition", json]],
 });
-
-export const createLoadBalancer = ({ loadBalancer, port, targetGroup, healthCheckPath }) => ({
-  label: "Create load balancer",
-  command: [
-    sh`ctl target-group create ${targetGroup} --health-check-path ${healthCheckPath}`,
-    sh`ctl load-balancer create ${loadBalancer}`,
-    sh`ctl listener create --load-balancer ${loadBalancer} --port ${port} --target-group ${targetGroup}`,
-  ].join("\n"),
-  calls: [
-    ["elasticloadbalancing:CreateTargetGroup", { Name: targetGroup, HealthCheckPath: healthCheckPath }],
-    ["elasticloadbalancing:CreateLoadBalancer", { Name: loadBalancer }],
-    [
-      "elasticloadbalancing:CreateListener",
-      { LoadBalancerArn: loadBalancer, Protocol: "HTTP", Port: port, DefaultActions: [{ Type: "forward", TargetGroupArn: targetGroup }] },
-    ],
-  ],
-  effect: `Every load balancer process opens port ${port} to any client that can reach its host.`,
-});
-
-/** The defaults of `ctl service create`, which the dialog shows as the equivalent command. */
-const SAFE_DEFAULTS = { minReadySeconds: 10, deploymentCircuitBreaker: { enable: true, rollback: true, retryFirstDeployment: true } };
-
-/** `target` is ECS's `{targetGroupArn, containerName, containerPort}`. It and `scaling` may be absent. */
-export function createService({ cluster, service, taskDefinition, desiredCount, target, scaling }) {
-  const balanced = target ? sh` --load-balancer ${`${target.targetGroupArn}:${target.containerName}:${target.containerPort}`}` : "";
-  const create = sh`ctl service create ${service} --task-definition ${taskDefinition} --desired-count ${desiredCount} --cluster ${cluster}`;
-  const scaled = scaling && setScaling({ cluster, service }, scaling);
-  return {
-    label: "Create service",
-    command: create + balanced + (scaled ? `\n${scaled.command}` : ""),
-    calls: [
-      [
-        "ecs:CreateService",
-        {
-          cluster,
-          serviceName: service,
-          taskDefinition,
-          desiredCount,
-          loadBalancers: target ? [target] : [],
-          deploymentConfiguration: SAFE_DEFAULTS,
-          enableExecuteCommand: true,
-        },
-      ],
-      ...(scaled ? scaled.calls : []),
-    ],
-  };
-}
-
-/** Makes the policies and alarms that `ctl scaling set` makes, under the same names. */
-function setScaling({ cluster, service }, { minimum, maximum, outPercent, outMinutes, inPercent, inMinutes }) {
-  const ResourceId = `service/${cluster}/${service}`;
-  const target = { ServiceNamespace: "ecs", ScalableDimension: "ecs:service:DesiredCount", ResourceId };
-  const step = (PolicyName, ScalingAdjustment, ComparisonOperator, Threshold, EvaluationPeriods) => [
-    [
-      "application-autoscaling:PutScalingPolicy",
-      {
-        ...target,
-        PolicyName,
-        PolicyType: "StepScaling",
-        StepScalingPolicyConfiguration: { AdjustmentType: "ChangeInCapacity", StepAdjustments: [{ ScalingAdjustment }], Cooldown: 60 },
-      },
-    ],
-    [
-      "cloudwatch:PutMetricAlarm",
-      (answers) => ({
-        AlarmName: `${ResourceId}/${PolicyName}`,
-        Namespace: "AWS/ECS",
-        MetricName: "CPUUtilization",
-        Dimensions: [
-          { Name: "ClusterName", Value: cluster },
-          { Name: "ServiceName", Value: service },
-        ],
-        Statistic: "Average",
-        Period: 60,
-        EvaluationPeriods,
-        ComparisonOperator,
-        Threshold,
-        AlarmActions: [answers.at(-1)?.PolicyARN],
-      }),
-    ],
-  ];
-  const [above, below] = [`cpu>${outPercent} for ${outMinutes}m`, `cpu<${inPercent} for ${inMinutes}m`];
-  return {
-    command: sh`ctl scaling set ${service} --min ${minimum} --max ${maximum} --out ${above} --in ${below} --cluster ${cluster}`,
-    calls: [
-      ["application-autoscaling:RegisterScalableTarget", { ...target, MinCapacity: minimum, MaxCapacity: maximum }],
-      ...step("cpu-out", 1, "GreaterThanThreshold", outPercent, outMinutes),
-      ...step("cpu-in", -1, "LessThanThreshold", inPercent, inMinutes),
-    ],
-  };
-}

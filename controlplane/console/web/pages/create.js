@@ -1,4 +1,4 @@
-// Five steps from nothing to a service. Each works alone, and passes what it has made on to the next.
+// Three steps from nothing to a service. Each works alone, and passes what it has made on to the next.
 
 import * as actions from "../actions.js";
 import { useCall } from "../data.js";
@@ -43,26 +43,8 @@ function ClusterStep() {
   return html`
     <${Section} title="Create a cluster">
       <p class="muted">Skip this to use an existing cluster, which you select in the last step.</p>
-      <${Action} action=${actions.createCluster(draft.newCluster)} onDone=${() => advance("definition", `Created cluster ${draft.newCluster}.`, { cluster: draft.newCluster })}>
+      <${Action} action=${actions.createCluster(draft.newCluster)} onDone=${() => advance("service", `Created cluster ${draft.newCluster}.`, { cluster: draft.newCluster })}>
         <${Field} label="Cluster name" hint="A new cluster borrows hosts from the pool until it has its own." required ...${field("newCluster")} />
-      <//>
-    <//>
-  `;
-}
-
-function LoadBalancerStep() {
-  const { draft, field } = useDraft();
-  const next = () => advance("service", `Created load balancer ${draft.loadBalancer}.`, { chosenGroup: draft.targetGroup });
-  return html`
-    <${Section} title="Create a load balancer">
-      <p class="muted">Skip this if the service receives no requests, or uses an existing target group.</p>
-      <${Action} action=${actions.createLoadBalancer(draft)} onDone=${next}>
-        <div class="fields">
-          <${Field} label="Load balancer name" required ...${field("loadBalancer")} />
-          <${Field} label="HTTP port" type="number" min="1" max="65535" required ...${field("port")} />
-          <${Field} label="Target group name" required ...${field("targetGroup")} />
-          <${Field} label="Health check path" pattern="/.*" title="The path must start with a slash." required ...${field("healthCheckPath")} />
-        </div>
       <//>
     <//>
   `;
@@ -71,24 +53,25 @@ function LoadBalancerStep() {
 const STEPS = [
   { name: "repository", label: "Repository", View: RepositoryStep },
   { name: "cluster", label: "Cluster", View: ClusterStep },
-  { name: "definition", label: "Task definition", View: DefinitionStep },
-  { name: "load-balancer", label: "Load balancer", View: LoadBalancerStep },
   { name: "service", label: "Service", View: ServiceStep },
 ];
 
 export function Create({ path: [wanted], ...rest }) {
   const { confirmation, madeRepository } = useDraft().draft;
-  if (rest.query.from) return html`<${Page} title="New revision from ${rest.query.from}"><${DefinitionStep} ...${rest} /><//>`;
+  if (wanted === "definition") {
+    const title = rest.query.from ? `New revision from ${rest.query.from}` : "New task definition";
+    return html`<${Page} title=${title}><${DefinitionStep} ...${rest} /><//>`;
+  }
   const at = Math.max(
     0,
     STEPS.findIndex(({ name }) => name === wanted),
   );
   const next = STEPS[at + 1];
   return html`
-    <${Page} title="Create a service">
+    <${Page} title="Create a service" actions=${html`<a href=${link(["create", "definition"])}>Register only a task definition</a>`}>
       <${Tabs} label="Steps" tabs=${STEPS.map(({ name, label }, index) => [`${index + 1}. ${label}`, link(["create", name]), index === at])} />
       ${confirmation?.step === STEPS[at].name && html`<p class="note healthy">${confirmation.message}</p>`}
-      ${madeRepository && ["definition", "service"].includes(wanted) && html`<${Push} ...${madeRepository} />`}
+      ${madeRepository && wanted === "service" && html`<${Push} ...${madeRepository} />`}
       <${STEPS[at].View} ...${rest} />
       ${next && html`<p><a href=${link(["create", next.name])}>Skip this step</a></p>`}
     <//>

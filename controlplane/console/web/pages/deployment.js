@@ -7,10 +7,11 @@ import { capital, count, deploymentReason, duration, lastPart, latency, percent,
 import { traffic } from "../metrics.js";
 import { Action } from "../parts/action.js";
 import { Charts } from "../parts/chart.js";
-import { DeploymentBadge, failedRequests, isWorse } from "../parts/deployments.js";
+import { DeploymentBadge, deploymentLink, failedRequests, isWorse } from "../parts/deployments.js";
 import { Reason, Tasks, findRow } from "../parts/health.js";
 import { Facts, Failure, Loaded, Page, Section } from "../parts/page.js";
 import { Comparison } from "../parts/revisions.js";
+import { isHttp } from "../parts/traffic.js";
 import { link } from "../route.js";
 import { html } from "../view.js";
 
@@ -109,7 +110,9 @@ function Rollout({ of, view, deployment }) {
   };
   const failures = failedRequests(deployment);
   const isNewest = view.deployments[0].report.deployment === report.deployment && view.service.status === "ACTIVE";
+  const next = view.deployments[view.deployments.findIndex((other) => other.report.deployment === report.deployment) - 1];
   return html`
+    ${next?.rollsBack && html`<p class="note degraded" role="status">This deployment was undone. <a href=${deploymentLink(next)}>Follow the rollback</a></p>`}
     ${deployment.stoppedAt && html`<p class="note degraded">${deploymentReason(deployment.statusReason)}</p>`}
     ${failures > 0 && html`<p class="note degraded"><b>${plural(failures, "request")} failed during this deployment.</b></p>`}
     ${verdict && !(failures > 0 && health === "healthy") && html`<p class="note ${health}" role="status"><b>${verdict}</b></p>`}
@@ -121,7 +124,7 @@ function Rollout({ of, view, deployment }) {
     </div>
     ${finishedAt && isWorse(deployment) && html`<small>The comparison is based on these responses.</small>`}
     ${isNewest && html`<${Controls} of=${of} view=${view} deployment=${deployment} />`}
-    ${view.listeners.length > 0 && html`<${Traffic} of=${of} deployment=${deployment} />`}
+    ${view.listeners.some(isHttp) && html`<${Traffic} of=${of} deployment=${deployment} />`}
     <div class="columns">
       <${Section} title="Steps"><${Steps} deployment=${deployment} isPaused=${awaitedHook(deployment)} /><//>
       ${sourceDefinition && html`<${Section} title="What changes"><${Comparison} from=${sourceDefinition} to=${revision} /><//>`}

@@ -17,6 +17,7 @@ import {
   useProjects,
   worstHealth,
 } from "../parts/projects.js";
+import { failureNote, failureWithLog } from "../parts/release.js";
 import { list } from "../parts/resources.js";
 import { link } from "../route.js";
 import { html } from "../view.js";
@@ -32,7 +33,8 @@ import { Variables } from "./project/variables.js";
  * @typedef {{cluster: string, project: string}} ProjectId
  * @typedef {{name: string, kind: string, status: string, runningCount: number, desiredCount: number, taskDefinition: string, hosts?: string[], urls?: string[]}} Workload
  * @typedef {{name: string, expiresAtMs?: number, protected?: boolean, resources?: {kind: string, name: string}[]}} ProjectRecord
- * @typedef {{project?: ProjectRecord, workloads: Workload[], releases: Release[]}} Description
+ * @typedef {{name: string, taskDefinition: string, images?: string[], runningCount: number}} Revision
+ * @typedef {{project?: ProjectRecord, workloads: Workload[], releases: Release[], revisions: Revision[]}} Description
  * @typedef {{id: ProjectId, description: Description, overview: Overview, projects: ListedProject[]}} TabProperties
  */
 
@@ -56,22 +58,35 @@ function Previews({ id: { project }, projects, overview }) {
   return data.length > 0 && html`<${Section} title="Previews">${table}<//>`;
 }
 
+/** @type {(id: ProjectId, release: Release) => unknown} */
+const releaseLine = ({ cluster, project }, release) => html`
+  <b><a href=${link(["project", cluster, project, "releases"])}>Release ${release.number}</a></b>
+  <${ReleaseBadge} release=${release} />
+  ${purpose(release)}
+  <${Commit} source=${release.source} />
+  <small>${caller(release.author)}, ${time(release.createdAt)}</small>
+`;
+
 /** @param {TabProperties} properties */
-function LastRelease({ id: { cluster, project }, description: { releases } }) {
+function LastRelease({ id, description: { releases } }) {
   const [newest] = releases;
-  return (
-    newest &&
-    !isActive(newest) &&
-    html`
-      <section class="card last-release" aria-label="Last release">
-        <b><a href=${link(["project", cluster, project, "releases"])}>Release ${newest.number}</a></b>
-        <${ReleaseBadge} release=${newest} />
-        ${purpose(newest)}
-        <${Commit} source=${newest.source} />
-        <small>${caller(newest.author)}, ${time(newest.createdAt)}</small>
-      </section>
-    `
-  );
+  if (!newest || isActive(newest)) return null;
+
+  const failures = [...newest.failures, ...(newest.crashLoop ? [newest.crashLoop] : [])];
+  const successful = releases.find(({ status }) => status === "SUCCEEDED");
+  return html`
+    <section class="card" aria-label="Last release">
+      <div class="last-release">${releaseLine(id, newest)}</div>
+      ${failures.map((failure, index) => (index ? failureNote(failure) : failureWithLog(id.cluster, failure)))}
+    </section>
+    ${
+      successful &&
+      successful !== newest &&
+      html`<${Section} title=${newest.status === "ROLLED_BACK" ? "Running now" : "Last successful release"}>
+        <div class="last-release">${releaseLine(id, successful)}</div>
+      <//>`
+    }
+  `;
 }
 
 /** @param {TabProperties} properties */
@@ -96,7 +111,10 @@ async function describe({ cluster, project }) {
     call("GetProject", { cluster, name: project }),
     call("ListReleases", { cluster, project }),
   ]);
-  return status.project || status.workloads.length > 0 ? { ...status, releases } : null;
+  if (!status.project && !status.workloads.length) return null;
+
+  const newest = releases[0] && (await call("GetRelease", { cluster, project, number: releases[0].number }));
+  return { ...status, releases, revisions: newest?.current ?? [] };
 }
 
 /** @param {PageProperties} page */

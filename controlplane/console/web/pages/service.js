@@ -14,9 +14,13 @@ import { Log } from "../parts/search.js";
 import { Facts, Failure, Loaded, Page, Section, Tabs } from "../parts/page.js";
 import { externalLink } from "../parts/resources.js";
 import { Comparison, useDefinition, useRevisions } from "../parts/revisions.js";
+import { useScalingRange } from "../parts/scaling.js";
 import { Timeline } from "../parts/timeline.js";
+import { NOT_MEASURED, isHttp } from "../parts/traffic.js";
 import { go, link } from "../route.js";
 import { html, useState } from "../view.js";
+import { isFromForm } from "./create/project.js";
+import { ServiceSettings } from "./create/service.js";
 
 const describeListener = ({ loadBalancer, protocol, port }) =>
   html`<p><a href=${link(["manage", "load-balancers", loadBalancer])}>${protocol} ${port} of ${loadBalancer}</a></p>`;
@@ -24,7 +28,9 @@ const describeListener = ({ loadBalancer, protocol, port }) =>
 function Status({ of, row, view: { service, tasks, listeners, deployments, urls = [] } }) {
   const revision = lastPart(service.taskDefinition);
   const [running, stopped] = [false, true].map((is) => tasks.rows.filter((task) => task.stopped === is));
-  const containers = useDefinition(revision).data?.taskDefinition.containerDefinitions;
+  // After a failed deployment, only the tasks of an earlier revision may run.
+  const serving = lastPart(service.deployments.find(({ runningCount }) => runningCount > 0)?.taskDefinition) ?? revision;
+  const containers = useDefinition(serving).data?.taskDefinition.containerDefinitions;
   const stack = service.tags?.find(({ key }) => key === "roadstead:stack")?.value;
   const facts = {
     Application: urls.length > 0 && urls.map((url) => html`<p>${externalLink(url)}</p>`),
@@ -32,7 +38,9 @@ function Status({ of, row, view: { service, tasks, listeners, deployments, urls 
     Project: row?.project && html`<a href=${link(["project", of.cluster, row.project])}>${row.project}</a>`,
     Stack: stack && html`<a href=${link(["manage", "stacks", stack])}>${stack}</a>`,
     Revision: html`<a href=${link(["definitions", revision.split(":")[0]], { to: revision })}>${revision}</a>`,
+    "Running revision": serving !== revision && serving,
     Tasks: `${service.runningCount} running, ${service.pendingCount} pending, ${service.desiredCount} desired`,
+    "Auto scaling": useScalingRange(of),
     Listeners: listeners.length > 0 && listeners.map(describeListener),
     "Last deployment":
       deployments[0] && html`<a href=${deploymentLink(deployments[0])}><${DeploymentBadge} deployment=${deployments[0]} /></a>`,
@@ -41,7 +49,8 @@ function Status({ of, row, view: { service, tasks, listeners, deployments, urls 
   return html`
     <div class="card">
       <${Facts} of=${facts} />
-      ${listeners.length > 0 && html`<${Charts} metrics=${traffic(of)} seconds=${900} marks=${deployments.map((one) => one.createdAt)} />`}
+      ${listeners.length > 0 && !listeners.some(isHttp) && html`<p class="muted">${NOT_MEASURED}</p>`}
+      ${listeners.some(isHttp) && html`<${Charts} metrics=${traffic(of)} seconds=${900} marks=${deployments.map((one) => one.createdAt)} />`}
     </div>
     <${Section} title="Tasks">
       <${Tasks} rows=${running} omitted=${tasks.omitted} />
@@ -69,6 +78,7 @@ function Change({ of, row, view: { service } }) {
   const { data: revisions = [current], error } = useRevisions(current.split(":")[0], current);
   const [desired = service.desiredCount, setDesired] = useState();
   const [revision = revisions[0] ?? current, setRevision] = useState();
+  const scaling = useScalingRange(of);
   const follow = ([{ service }]) => go(["deployment", of.cluster, of.service, lastPart(service.deployments[0].id)]);
   return html`
     <${Section} title="Revision">
@@ -87,12 +97,13 @@ function Change({ of, row, view: { service } }) {
           <${Action} action=${actions.scale(of, desired)} disabled=${desired === "" || Number(desired) === service.desiredCount} refresh=${row.detail}>
             <${Field} type="number" label="Desired count" min="0" required value=${desired} onValue=${setDesired} />
           <//>
+          ${scaling && html`<${Action} action=${actions.endScaling(of)} />`}
         <//>
       `
       }
       <${Section} title="Restart or delete">
         <${Action} action=${actions.redeploy(of)} refresh=${row.detail} onDone=${follow} />
-        <${Action} action=${actions.deleteService(of)} onDone=${() => go([""])} />
+        <${Action} action=${actions.deleteService(of, Boolean(scaling))} onDone=${() => go([""])} />
       <//>
     </div>
   `;
@@ -103,7 +114,9 @@ export function Service({ path: [cluster, service, wanted], overview, query }) {
   const result = useLive("WatchService", { cluster, name: service });
   const row = findRow(overview, "service", cluster, service);
   const mayChange = usePermission([["ecs:UpdateService", of]]).allowed && row;
-  const views = { status: Status, logs: Logs, metrics: Metrics, deployments: History, ...(mayChange && { change: Change }) };
+  const views = { status: Status, logs: Logs, metrics: Metrics, deployments: History };
+  if (mayChange) views.change = Change;
+  if (mayChange && result.data && isFromForm(result.data.service)) views.settings = ServiceSettings;
   const tab = Object.hasOwn(views, wanted) ? wanted : "status";
   const tabs = Object.keys(views).map((one) => [capital(one), link(["service", cluster, service, one]), one === tab]);
   const underWay = result.data?.deployments.find((one) => one.status === "IN_PROGRESS");

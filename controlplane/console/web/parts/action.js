@@ -1,55 +1,52 @@
 // A button of actions.js, with its command and what it would do. Who may not press it does not see it.
 
-import { call, connection, encode, now } from "../connection.js";
-import { usePermission, useStore, writes } from "../data.js";
+import { call, connection, now } from "../connection.js";
+import { useCall, usePermission, useStore, writes } from "../data.js";
 import { time } from "../format.js";
-import { html, useRef, useState } from "../view.js";
+import { html, useState } from "../view.js";
 import { Form } from "./field.js";
-import { Failure } from "./page.js";
+import { Failure, Loaded } from "./page.js";
 import { Plan } from "./plan.js";
+import { ReleasePlan, canSubmit, submitRelease } from "./release.js";
 
 /** A line does not break after the dashes of a flag. */
 const keepFlags = (text) => text.split(/(?<= )(--[a-z-]+)/).map((part, at) => (at % 2 ? html`<span>${part}</span>` : part));
 
 export const Command = ({ text }) => html`<code class="command" tabindex="0">${keepFlags(text)}</code>`;
 
-const inputOf = (input, answers) => (typeof input === "function" ? input(answers) : input);
+const PLAN_SECONDS = 5;
 
-/** Makes the calls in order. `done` keeps their answers after a failure, so that the next try leaves them out. */
-async function carryOut(calls, done) {
+/** Makes the calls in order, or submits the release whose `plan` is shown. */
+async function carryOut({ calls, release }, plan) {
   const answers = [];
-  for (const [operation, given] of calls) {
-    const input = inputOf(given, answers);
-    const key = operation + encode(input);
-    try {
-      if (!done.has(key)) done.set(key, await call(operation, input));
-    } catch (error) {
-      if (["ConnectionLost", "ServiceUnavailable"].includes(error.code))
-        error.message += "\nThe action may have succeeded. Check before you retry.";
-      const names = calls.slice(0, answers.length).map(([name]) => name.split(":")[1]);
-      if (names.length) error.message += `\nAlready completed: ${names.join(", ")}. A retry resumes at the failed step.`;
-      throw error;
-    }
-    answers.push(done.get(key));
+  try {
+    if (release) return [await submitRelease(release, plan)];
+    for (const [operation, input] of calls) answers.push(await call(operation, input));
+    return answers;
+  } catch (error) {
+    if (["ConnectionLost", "ServiceUnavailable"].includes(error.code))
+      error.message += "\nThe action may have succeeded. Check before you retry.";
+    if (answers.length) error.message += `\nOnly ${answers.length} of ${calls.length} steps were completed.`;
+    throw error;
   }
-  done.clear();
-  return answers;
 }
 
 /** Its children are the fields of its form. `refresh` changes when the plan should be made anew. `confirmed` skips the question. */
 export function Action({ action, disabled, confirmed, refresh, onDone, children }) {
-  const { allowed, refusal } = usePermission(action.needs ?? action.calls.map(([operation, input]) => [operation, inputOf(input, [])]));
+  const { allowed, refusal } = usePermission(action.needs ?? action.calls);
   const isLive = useStore(connection).state === "live";
   const [{ asks, isBusy, accepted, error }, setPhase] = useState({});
-  const done = useRef(new Map());
-  const isOff = disabled || isBusy || !isLive;
+  const needsPlan = allowed && !disabled && !action.isIncomplete && action.release;
+  const planned = useCall("PlanRelease", needsPlan, { typed: true, every: PLAN_SECONDS, refresh: useStore(writes) });
+  const conflict = planned.data && action.conflict?.(planned.data);
+  const isOff = disabled || isBusy || !isLive || (action.release && (conflict || !canSubmit(planned.data)));
 
   async function press() {
     if (isOff || !allowed) return;
     if (action.danger && !confirmed && !asks) return setPhase({ asks: true });
     setPhase({ isBusy: true });
     try {
-      const answers = await carryOut(action.calls, done.current);
+      const answers = await carryOut(action, planned.data);
       setPhase({ accepted: `“${action.label}” was accepted at ${time(now())}.` });
       onDone?.(answers);
     } catch (error) {
@@ -59,7 +56,12 @@ export function Action({ action, disabled, confirmed, refresh, onDone, children 
   }
 
   if (!allowed && !children) return null;
+  const drawPlan = (plan) =>
+    conflict
+      ? html`<${Failure} error=${{ message: conflict }} />`
+      : html`<${ReleasePlan} cluster=${action.release.cluster} plan=${plan} />`;
   const button = () => html`
+    ${needsPlan && html`<${Loaded} result=${planned}>${drawPlan}<//>`}
     ${confirmed && action.effect && html`<p>${action.effect}</p>`}
     <div class="buttons">
       <button class=${action.danger && "danger"} aria-disabled=${Boolean(isOff)} onClick=${ignoreDoubleClick}>

@@ -7,6 +7,7 @@ import { html, useState } from "../view.js";
 import { Sparkline } from "./chart.js";
 import { Badge } from "./health.js";
 import { Commit, commitId, environmentName, productionFirst, productionName, siteLink, useProjects, worstHealth } from "./projects.js";
+import { useCountsRequests } from "./traffic.js";
 
 /** @import {ListedProject} from "./projects.js" */
 /** @import {Overview, Row} from "./resources.js" */
@@ -34,7 +35,8 @@ function Card({ name, environments }) {
   const [{ cluster, name: project, urls = [], source, rows }] = environments;
   const services = rows.filter(({ kind }) => kind === "service").map(({ id }) => id);
   const labels = { cluster, service: services };
-  const metric = urls[0]?.startsWith("http") ? traffic(labels)[0] : cpu(labels);
+  const countsRequests = useCountsRequests(cluster, services, urls);
+  const metric = countsRequests ? traffic(labels)[0] : cpu(labels);
   const hidden = environments.filter(({ previewOf }) => previewOf).slice(MAX_PREVIEWS);
 
   return html`
@@ -46,7 +48,7 @@ function Card({ name, environments }) {
         </div>
         <p class="muted">${urls.length > 0 && [siteLink(urls[0]), " · "]}${plural(services.length, "service")}</p>
       </div>
-      ${services.length > 0 && html`<${Sparkline} metric=${metric} seconds=${CHART_SECONDS} />`}
+      ${services.length > 0 && countsRequests !== undefined && html`<${Sparkline} metric=${metric} seconds=${CHART_SECONDS} />`}
       <${Commit} source=${source} />
       <ul class="environments">
         ${environments.filter((environment) => !hidden.includes(environment)).map(environmentItem)}

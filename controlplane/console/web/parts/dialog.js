@@ -9,7 +9,9 @@ import { Field } from "./field.js";
  * @typedef {[operation: string, input: object]} Call
  * @typedef {object} Change The fields are described in actions.js.
  * @property {string} label
- * @property {Call[]} calls
+ * @property {Call[]} [calls]
+ * @property {object} [release]
+ * @property {boolean} [isIncomplete]
  * @property {Call[]} [needs] Required if an input has a secret, because the permission check runs while the user types.
  * @property {string} [command]
  * @property {string} [effect]

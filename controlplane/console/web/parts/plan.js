@@ -4,6 +4,7 @@ import { useCall } from "../data.js";
 import { duration, plural, shortId } from "../format.js";
 import { html } from "../view.js";
 import { Loaded, Table } from "./page.js";
+import { useScalingRange } from "./scaling.js";
 
 const MOST_WARNINGS = 5;
 
@@ -20,14 +21,14 @@ const MOVES = {
 };
 
 function warnings({ services, standaloneTasks, cutShort }) {
-  const ofService = ({ service, unfinished, fewestRunning, runningBefore }) =>
+  const warning = ({ service, unfinished, fewestRunning, runningBefore }) =>
     unfinished
       ? `Service ${service} then ${unfinished}`
       : fewestRunning === 0 && runningBefore > 0 && `Service ${service} would have no running tasks.`;
   return [
     cutShort && "The plan is incomplete: planning timed out after 8 s.",
     standaloneTasks.length && `Nothing replaces the ${plural(standaloneTasks.length, "task")} without a service.`,
-    ...services.map(ofService),
+    ...services.map(warning),
   ].filter(Boolean);
 }
 
@@ -37,10 +38,21 @@ function summary({ moves, omittedMoves, services }) {
   return `Would start ${omittedMoves ? "at least " : ""}${plural(starts, "task")} and stop ${stops}${fewest}.`;
 }
 
+/** The server simulates the whole cluster. Of other services, a service's update causes only the displacements. */
+function ofService(plan, service) {
+  const moves = plan.moves.filter((move) => move.service === service || move.displaced);
+  const isAffected = (outcome) => outcome.service === service || moves.some((move) => move.service === outcome.service);
+  return { ...plan, moves, services: plan.services.filter(isAffected) };
+}
+
 export function Plan({ request, refresh }) {
-  const draw = (plan) => {
+  const { update } = request;
+  const scaling = useScalingRange(update?.desiredCount !== undefined && update);
+  const draw = (whole) => {
+    const plan = update ? ofService(whole, update.service) : whole;
     const all = warnings(plan);
     return html`
+      ${scaling && html`<p class="note degraded">Auto scaling keeps this service at ${scaling}, and can undo this change.</p>`}
       ${all.slice(0, MOST_WARNINGS).map((text) => html`<p class="note degraded">${text}</p>`)}
       ${all.length > MOST_WARNINGS && html`<p class="note degraded">And ${all.length - MOST_WARNINGS} more; ctl plan lists all.</p>`}
       ${

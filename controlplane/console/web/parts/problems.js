@@ -44,12 +44,18 @@ const cause = ({ reason = "" }) => reason.replace(/Service \S+ is \w+ with \S+ \
  */
 const groupKey = (row) => (row.failedTask || !cause(row) ? row.key : `${row.kind} ${row.health} ${cause(row)}`);
 
+/**
+ * A task's ID means nothing to the reader, so its family names it. Its detail is `FAMILY:REVISION on HOST`.
+ * @param {Row} row
+ */
+const withHeadline = (row) => (row.kind === "task" ? { ...row, name: `${row.detail.split(":")[0]} (${row.name})` } : row);
+
 /** @type {(row: Row, withLog: boolean) => unknown} */
 const single = (row, withLog) => html`
   <div key=${row.key} class="note problem ${row.health}">
     <div class="headline">
       <${Badge} health=${row.health} />${" "}
-      <b><${Name} row=${row} /></b>${" "}
+      <b><${Name} row=${withHeadline(row)} /></b>${" "}
       <small>${[KINDS[row.kind], row.detail].filter(Boolean).join(" · ")}</small>${" "}
       ${row.reason && html`<${Sentences} text=${row.reason} />`}
     </div>

@@ -10,7 +10,7 @@ import { useDefinition } from "../../parts/revisions.js";
 import { go } from "../../route.js";
 import { html, useState } from "../../view.js";
 import { ContainerFields } from "./container.js";
-import { advance, useDraft } from "./draft.js";
+import { useDraft } from "./draft.js";
 
 const print = (definition) => JSON.stringify(definition, null, 2);
 
@@ -23,7 +23,7 @@ const example = (image) => ({
 });
 
 /** Returns the definition if the form can show it. The server reads more than that. */
-function parse(json) {
+export function parse(json) {
   try {
     const definition = JSON.parse(json.trim());
     const [{ environment = [], portMappings = [] }] = definition.containerDefinitions;
@@ -34,7 +34,7 @@ function parse(json) {
 }
 
 /** Changes only the members that it shows, of the first container. */
-function Fields({ definition, onChange }) {
+function Fields({ definition, onChange, hidesFamily }) {
   const [typed, setTyped] = useState();
   const [container, ...others] = definition.containerDefinitions;
   const { environment = [], portMappings: [port, ...ports] = [] } = container;
@@ -52,7 +52,7 @@ function Fields({ definition, onChange }) {
   const hasBreaks = environment.some(({ value }) => /[\r\n]/.test(value));
   return html`
     <div class="fields">
-      <${Field} label="Family" ...${ofTask("family")} />
+      ${!hidesFamily && html`<${Field} label="Family" ...${ofTask("family")} />`}
       <${Field} label="Network mode" options=${[["", "default"], "awsvpc", "bridge", "host", "none"]} ...${ofTask("networkMode")} />
       <${Field} label="CPU" hint="1024 is one core; or 0.5 vCPU" ...${ofTask("cpu")} />
       <${Field} label="Memory" hint="In MiB; or 1 GB" ...${ofTask("memory")} />
@@ -68,8 +68,21 @@ function Fields({ definition, onChange }) {
   `;
 }
 
-function Editor({ json, setJson, onDone }) {
+export function DefinitionFields({ json, setJson, error, hidesFamily }) {
   const definition = parse(json);
+  return html`
+    <div class="columns">
+      ${
+        definition
+          ? html`<${Fields} definition=${definition} hidesFamily=${hidesFamily} onChange=${(changed) => setJson(print(changed))} />`
+          : html`<p class="muted">To use the form, enter plain JSON with at least one container in containerDefinitions.</p>`
+      }
+      <${Field} key="json" label="JSON" hint="You can paste an ECS task definition unchanged." rows="20" aria-invalid=${Boolean(error)} value=${json} onValue=${setJson} />
+    </div>
+  `;
+}
+
+function Editor({ json, setJson, onDone }) {
   const { data, error } = useCall("PreviewTaskDefinition", json.trim() || "{}", { typed: true });
   const { family, revision } = data?.taskDefinition ?? {};
   const [health, verdict] = error
@@ -79,14 +92,7 @@ function Editor({ json, setJson, onDone }) {
       : ["idle", "Checking…"];
   return html`
     <${Section} title="Register a task definition">
-      <div class="columns">
-        ${
-          definition
-            ? html`<${Fields} definition=${definition} onChange=${(changed) => setJson(print(changed))} />`
-            : html`<p class="muted">To use the form, enter plain JSON with at least one container in containerDefinitions.</p>`
-        }
-        <${Field} key="json" label="JSON" hint="You can paste an ECS task definition unchanged." rows="20" aria-invalid=${Boolean(error)} value=${json} onValue=${setJson} />
-      </div>
+      <${DefinitionFields} json=${json} setJson=${setJson} error=${error} />
       <p class="note lines ${health}" role="status">${verdict}</p>
       <${Action} action=${registerDefinition(json.trim())} disabled=${!data} onDone=${([{ taskDefinition }]) => onDone(taskDefinition.family)} />
     <//>
@@ -99,9 +105,8 @@ export function DefinitionStep({ query: { from, cluster, service } }) {
   const source = useDefinition(from);
   const key = `definition ${from}`;
   function next(family) {
-    change({ family, [key]: undefined });
-    if (from) go(service ? ["service", cluster, service, "change"] : ["definitions", family]);
-    else advance("load-balancer", `Registered task definition ${family}.`);
+    change({ [key]: undefined });
+    go(service ? ["service", cluster, service, "change"] : ["definitions", family]);
   }
   const edit = (first) =>
     html`<${Editor} json=${draft[key] ?? print(first)} setJson=${(json) => change({ [key]: json })} onDone=${next} />`;

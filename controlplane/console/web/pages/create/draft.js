@@ -1,27 +1,10 @@
-// What the five steps have been told so far. It lasts until the tab is loaded again.
+// What the steps have been told so far. It lasts until the tab is loaded again.
 
 import { useStore } from "../../data.js";
 import { go } from "../../route.js";
 import { store } from "../../store.js";
 
-const drafts = store({
-  repository: "my-app",
-  scanOnPush: true,
-  newCluster: "production",
-  loadBalancer: "my-app-alb",
-  port: 80,
-  targetGroup: "my-app",
-  healthCheckPath: "/",
-  service: "my-app-service",
-  desiredCount: 2,
-  scales: true,
-  minimum: 2,
-  maximum: 10,
-  outPercent: 70,
-  outMinutes: 2,
-  inPercent: 30,
-  inMinutes: 5,
-});
+const drafts = store({ repository: "my-app", scanOnPush: true, newCluster: "production" });
 
 const change = (values) => drafts.set({ ...drafts.get(), ...values });
 

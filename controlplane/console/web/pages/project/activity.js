@@ -5,6 +5,7 @@ import { Charts } from "../../parts/chart.js";
 import { Field } from "../../parts/field.js";
 import { Tail, useLog } from "../../parts/log.js";
 import { Loaded, Section } from "../../parts/page.js";
+import { NOT_MEASURED, useCountsRequests } from "../../parts/traffic.js";
 import { link } from "../../route.js";
 import { html, useEffect, useMemo, useState } from "../../view.js";
 
@@ -28,13 +29,16 @@ export function Traffic({ id: { cluster }, description: { workloads, releases } 
   const [seconds, setSeconds] = useState(RANGES[0][0]);
   const services = workloads.filter(({ kind }) => kind === "service");
   const labels = { cluster, service: services.map(({ name }) => name) };
-  const servesHttp = services.some(({ urls }) => urls?.some((url) => url.startsWith("http")));
+  const urls = services.flatMap(({ urls }) => urls ?? []);
+  const servesHttp = useCountsRequests(cluster, labels.service, urls);
   const range = html`<div class="toolbar filters"><${Field} label="Range" options=${RANGES} value=${seconds} onValue=${setSeconds} /></div>`;
   return (
     services.length > 0 &&
+    servesHttp !== undefined &&
     html`
       <${Section} title=${servesHttp ? "Traffic" : "Usage"} actions=${range}>
         <${Charts} metrics=${servesHttp ? traffic(labels) : [cpu(labels), memory(labels)]} seconds=${Number(seconds)} releases=${releases} />
+        ${!servesHttp && urls.length > 0 && html`<p class="muted">${NOT_MEASURED}</p>`}
       <//>
     `
   );

@@ -16,7 +16,7 @@ import { offHostCopy, volumeStatus } from "../manage/volumes.js";
 /** @import {Change, Form} from "../../parts/dialog.js" */
 /** @import {Result} from "../../parts/resources.js" */
 /** @import {Summary as Volume} from "../manage/volumes.js" */
-/** @import {TabProperties, Workload} from "../project.js" */
+/** @import {Revision, TabProperties, Workload} from "../project.js" */
 /** @typedef {{containerDefinitions: {image: string}[], volumes?: {name: string}[]}} Definition */
 
 const MAX_TASK_MARKS = 12;
@@ -61,17 +61,29 @@ export const shortImage = (image) => image.replace(/^[^/]+[.:][^/]+\/(.+@)sha256
 const routeNode = (url) =>
   html`<div key=${url} class="node"><small>${url.split(":")[0].toUpperCase()} route</small><b>${siteLink(url)}</b></div>`;
 
-/** @type {(cluster: string, service: Workload, health: string, definition?: Definition) => unknown} */
-function serviceNode(cluster, service, health, definition) {
-  const { name, runningCount, desiredCount, taskDefinition } = service;
-  const image = definition?.containerDefinitions[0].image;
+/**
+ * After a failed deployment, the tasks that run are not those of the service's revision.
+ * @type {(service: Workload, revisions: Revision[], definition?: Definition) => unknown}
+ */
+function images({ name, taskDefinition }, revisions, definition) {
+  const line = (/** @type {string} */ image, suffix = "") => html`<code class="muted" title=${image}>${shortImage(image)}${suffix}</code>`;
+  const running = revisions.filter((revision) => revision.name === name && revision.runningCount > 0);
+  if (running.length > 0) return running.map((revision) => line(revision.images?.[0] ?? revision.taskDefinition));
+
+  const isStopped = revisions.some((revision) => revision.name === name);
+  return line(definition?.containerDefinitions[0].image ?? taskDefinition, isStopped ? " (not running)" : "");
+}
+
+/** @type {(cluster: string, service: Workload, health: string, images: unknown) => unknown} */
+function serviceNode(cluster, service, health, images) {
+  const { name, runningCount, desiredCount } = service;
   // A deployment runs extra tasks.
   const total = Math.max(runningCount, desiredCount);
   const mark = (/** @type {unknown} */ _, /** @type {number} */ index) => html`<i class=${index < runningCount && "running"} />`;
   return html`
     <div class="node service">
       <div class="heading"><b><a href=${link(["service", cluster, name])}>${name}</a></b><${Badge} health=${health} /></div>
-      <code class="muted" title=${image}>${image ? shortImage(image) : taskDefinition}</code>
+      ${images}
       <div class="heading">
         <small class="tasks">
           ${Array.from({ length: Math.min(total, MAX_TASK_MARKS) }, mark)} ${runningCount} of ${plural(total, "task")}
@@ -114,7 +126,7 @@ const lane = (key, health, routes, node, volumes) => html`
 `;
 
 /** @param {TabProperties} properties */
-export function Diagram({ id: { cluster }, description: { project, workloads }, overview }) {
+export function Diagram({ id: { cluster }, description: { project, workloads, revisions }, overview }) {
   const services = workloads.filter(({ kind }) => kind === "service");
   const definitions = useDefinitions(services);
   /** @type {Result<Volume[]>} */
@@ -134,7 +146,7 @@ export function Diagram({ id: { cluster }, description: { project, workloads }, 
     .toSorted((a, b) => depth(a) - depth(b))
     .map((service) => {
       const health = findRow(overview, "service", cluster, service.name)?.health ?? "idle";
-      const node = serviceNode(cluster, service, health, definitions.data?.get(service.name));
+      const node = serviceNode(cluster, service, health, images(service, revisions, definitions.data?.get(service.name)));
       return lane(service.name, health, service.urls?.map(routeNode) ?? [], node, mounts(service).map(drawVolume));
     });
   const jobLanes = workloads

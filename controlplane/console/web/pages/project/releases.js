@@ -1,46 +1,29 @@
 // A project's running release step by step, and its history with a rollback button.
 
 import { useCall } from "../../data.js";
-import { caller, capital, lastPart, plural, sh, time } from "../../format.js";
+import { caller, lastPart, plural, sh, time } from "../../format.js";
 import { DialogButton } from "../../parts/dialog.js";
 import { Sentences } from "../../parts/health.js";
-import { Loaded, Section } from "../../parts/page.js";
+import { Section } from "../../parts/page.js";
 import { Commit } from "../../parts/projects.js";
-import { badge, list, note, remark } from "../../parts/resources.js";
-import { link } from "../../route.js";
+import { failureNote, statusBadge, stepList } from "../../parts/release.js";
+import { badge, list } from "../../parts/resources.js";
 import { html } from "../../view.js";
 import { shortImage } from "./diagram.js";
 import { Shift } from "./shift.js";
 
 /** @import {Call, DrawField, Form} from "../../parts/dialog.js" */
 /** @import {Source} from "../../parts/projects.js" */
+/** @import {Failure, Plan, Step} from "../../parts/release.js" */
 /** @import {ProjectId, TabProperties, Workload} from "../project.js" */
 /**
- * @typedef {{path: string, from?: string, to?: string}} Difference
- * @typedef {{kind: string, name: string, action: string, status?: string, deployment?: string, tasks?: string[], differences?: Difference[]}} Step
- * @typedef {{kind: string, name: string, reason: string}} Failure
  * @typedef {{number: number, status: string, author: string, createdAt: number, restores?: number, waitingFor?: string,
  *   services: {name: string, images?: string[]}[], steps?: Step[], rollbackSteps?: Step[], failures: Failure[],
  *   crashLoop?: Failure, source?: Source, variables?: {name: string, action: string}[]}} Release
- * @typedef {{changes?: Step[], remarks?: string[], problems?: string[], rejection?: Failure, keptSecrets?: string[],
- *   needsSecrets?: boolean}} Plan
  */
 
 /** Each service needs two live calls, and a tab has a limited number of those. */
 const MAX_SHIFTS = 6;
-
-/** @type {Record<string, string>} */
-const TONES = {
-  RUNNING: "changing",
-  ROLLING_BACK: "degraded",
-  SUCCEEDED: "healthy",
-  DONE: "healthy",
-  ROLLED_BACK: "degraded",
-  FAILED: "down",
-};
-
-/** @param {string} status */
-const statusBadge = (status) => badge(TONES[status] ?? "idle", capital(status.toLowerCase().replace("_", " ")));
 
 /** @param {{release: Release, undoneBy?: number}} properties */
 export function ReleaseBadge({ release: { status, crashLoop }, undoneBy }) {
@@ -58,26 +41,6 @@ export const releasePermission = ({ cluster, project }, workloads) => [
 
 /** @param {Release} release */
 export const isActive = ({ status }) => ["RUNNING", "ROLLING_BACK"].includes(status);
-
-/** @param {Failure} failure */
-const failureNote = ({ kind, name, reason }) => note("down", `${capital(kind)} ${name}: ${reason}`);
-
-/** @type {(cluster: string, step: Step) => unknown} */
-function stepItem(cluster, { kind, name, action, status, deployment, tasks, differences }) {
-  const path = deployment ? ["deployment", cluster, name, lastPart(deployment)] : tasks?.length && ["task", cluster, tasks.at(-1)];
-  return html`
-    <li>
-      ${status ? statusBadge(status) : html`<b>${capital(action)}</b>`}
-      <div>
-        ${status && capital(action)} ${kind} ${path ? html`<a href=${link(path)}>${name}</a>` : name}
-        ${differences?.map(({ path, from = "nothing", to = "nothing" }) => html`<p class="muted"><small>${path}: ${from} → ${to}</small></p>`)}
-      </div>
-    </li>
-  `;
-}
-
-/** @type {(cluster: string, steps?: Step[]) => unknown} */
-const stepList = (cluster, steps = []) => html`<ol class="steps">${steps.map((step) => stepItem(cluster, step))}</ol>`;
 
 /** @type {(cluster: string, release: Release) => unknown} */
 const allSteps = (cluster, { steps, rollbackSteps }) => [
@@ -123,47 +86,33 @@ const rollbackRequest = ({ cluster, project }, number, restoreSecrets) => ({
   rollback: { project, number, ...(restoreSecrets && { restoreSecrets }) },
 });
 
-/** @param {{id: ProjectId, release: Release, restoresSecrets: boolean, field: DrawField}} properties */
-function RollbackPlan({ id, release, restoresSecrets, field }) {
+/** @param {{id: ProjectId, release: Release, field: DrawField}} properties */
+function RollbackFields({ id, release, field }) {
   const keeping = useCall("PlanRelease", rollbackRequest(id, release.number, false));
-  const restoring = useCall("PlanRelease", restoresSecrets && rollbackRequest(id, release.number, true));
   /** @type {Plan} */
   const { keptSecrets = [], needsSecrets = false } = keeping.data ?? {};
   const hint = needsSecrets
     ? "The later releases changed only secrets, so this rollback must restore them. Do not restore a credential that has leaked."
     : "Otherwise secrets keep their current values. Do not restore a credential that has leaked.";
 
-  /** @param {Plan} plan */
-  function draw({ changes = [], remarks = [], problems = [], rejection }) {
-    const steps = changes.filter(({ action }) => action !== "keep");
-    // The checkbox replaces the remark about this flag.
-    const notes = remarks.filter((text) => !text.includes("--restore-secrets"));
-    return html`
-      ${steps.length > 0 ? stepList(id.cluster, steps) : !keptSecrets.length && remark("The project is already in that state.")}
-      ${notes.map((text) => html`<div class="note degraded"><${Sentences} text=${capital(text)} /></div>`)}
-      ${problems.map((text) => note("down", capital(text)))}
-      ${rejection && failureNote(rejection)}
-    `;
-  }
-
   return html`
     <div class="whole">
       <${Commit} source=${release.source} />
       ${keptSecrets.length > 0 && field("secrets", `Restore the earlier value of ${keptSecrets.join(", ")}`, { type: "checkbox", required: needsSecrets, hint })}
-      <${Loaded} result=${restoresSecrets ? restoring : keeping}>${draw}<//>
     </div>
   `;
 }
 
 /** @type {(id: ProjectId, release: Release, workloads: Workload[]) => Form} */
 const rollback = (id, release, workloads) => ({
-  fields: (field, { secrets }) => html`<${RollbackPlan} id=${id} release=${release} restoresSecrets=${Boolean(secrets)} field=${field} />`,
+  fields: (field) => html`<${RollbackFields} id=${id} release=${release} field=${field} />`,
   change: ({ secrets }) => ({
     label: `Roll back to release ${release.number}`,
     command: sh`ctl rollback ${release.number} -p ${id.project} --cluster ${id.cluster}` + (secrets ? " --restore-secrets" : ""),
     needs: releasePermission(id, workloads),
-    calls: [["SubmitRelease", rollbackRequest(id, release.number, Boolean(secrets))]],
-    effect: "Completed jobs, such as migrations, are not undone. The next ctl up deploys your files again.",
+    release: rollbackRequest(id, release.number, Boolean(secrets)),
+    effect:
+      "Completed jobs, such as migrations, are not undone. The next ctl up deploys your files again, but does not restore a removed variable.",
   }),
 });
 

@@ -1,6 +1,6 @@
 // A project's variables with their origins. Changing one is a release.
 
-import { sh } from "../../format.js";
+import { sh, withoutFinalNewline } from "../../format.js";
 import { DialogButton, destructive, rowButtons } from "../../parts/dialog.js";
 import { Field } from "../../parts/field.js";
 import { Section } from "../../parts/page.js";
@@ -40,8 +40,8 @@ const release = ({ id: { cluster, project }, description }, label, command, chan
   label,
   command: `${command} ${sh`-p ${project} --cluster ${cluster}`}`,
   needs: releasePermission({ cluster, project }, description.workloads),
-  calls: [["SubmitRelease", { cluster, variables: { project, ...changes } }]],
-  effect: `A new release of ${project} restarts the affected services with the same images. The next ctl up keeps this change.`,
+  release: { cluster, variables: { project, ...changes } },
+  effect: `The change applies to all of ${project}. The services in the plan restart with the same images. The next ctl up keeps this change.`,
 });
 
 /** @type {(properties: TabProperties, existing?: Variable) => Form} */
@@ -55,10 +55,14 @@ const setForm = (properties, existing) => ({
       !existing?.secret && field("secret", "Store as a secret", { type: "checkbox", required: false }),
     ];
   },
-  change({ name, value, secret }) {
+  change({ name, value: text, secret }) {
+    const value = withoutFinalNewline(text);
     const isSecret = Boolean(existing?.secret || secret);
     const command = isSecret ? sh`ctl env set --secret ${name || "NAME"}` : sh`ctl env set ${name ? `${name}=${value}` : "NAME=VALUE"}`;
-    return release(properties, existing ? "Save and deploy" : "Add variable", command, { set: [{ name, value, secret: isSecret }] });
+    const change = release(properties, existing ? "Save and deploy" : "Add variable", command, {
+      set: [{ name, value, secret: isSecret }],
+    });
+    return { ...change, isIncomplete: !name || (isSecret && !value) };
   },
 });
 
