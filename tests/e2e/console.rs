@@ -18,8 +18,20 @@ async fn on_one_host(script: &str) -> anyhow::Result<()> {
 
 #[tokio::test]
 #[ignore = "takes a minute: `make test-long`"]
-async fn five_steps_lead_to_a_service_that_answers() -> anyhow::Result<()> {
-    on_one_host("five_steps").await
+async fn a_form_creates_a_service_and_corrects_it() -> anyhow::Result<()> {
+    on_one_host("create").await
+}
+
+#[tokio::test]
+#[ignore = "needs root: `make test-extended`"]
+async fn dialogs_make_the_change_that_they_show() -> anyhow::Result<()> {
+    on_one_host("dialogs").await
+}
+
+#[tokio::test]
+#[ignore = "slow: `make test-long`"]
+async fn pages_explain_a_failed_release() -> anyhow::Result<()> {
+    on_one_host("failures").await
 }
 
 #[tokio::test]

@@ -96,7 +96,7 @@ export async function story(tell, { hasContainers = true } = {}) {
   const browser = await chromium.launch({ executablePath: shell("command -v chromium"), args: ARGUMENTS });
   const [pages, errors] = [[], []];
   async function open(url = ctl("console").url) {
-    const page = await browser.newPage({ ignoreHTTPSErrors: true });
+    const page = await (await browser.newContext({ ignoreHTTPSErrors: true })).newPage();
     pages.push(page);
     page.setDefaultTimeout(DEADLINE_MS);
     page.on("pageerror", (error) => errors.push(error.stack));

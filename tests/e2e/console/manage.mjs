@@ -130,7 +130,7 @@ async function secretsAndVolumes(page) {
   };
   for (const [label, value] of Object.entries(form)) await fill(page, label, value);
   await press(page, "Register task definition");
-  await see(page, "Registered task definition");
+  await region(page, "my-app-task:1").waitFor();
   assert.deepEqual(ctl("task-definition describe my-app-task").taskDefinition.containerDefinitions[0].healthCheck.command, [
     "CMD-SHELL",
     "true",
@@ -233,7 +233,7 @@ async function stacks(page) {
   await follow(page, "Jobs");
   await see(page, MARKUP);
   await see(region(page, "Resources"), "AWS::ECS::Service");
-  await see(region(page, "Recent events"), "Create complete");
+  await see(region(page, "Events"), "Create complete");
   await inspect(page, "stack");
   await follow(page, "worker");
   await follow(page, "Jobs");
@@ -241,7 +241,8 @@ async function stacks(page) {
 
   await visit(page, "");
   await follow(page, "Broken");
-  await see(region(page, "Recent events"), "between /16 and /28");
+  await see(region(page, "Resources"), "Create failed");
+  await see(region(page, "Resources"), "between /16 and /28");
 }
 
 /** @type {(page: Page, open: (url: string) => Promise<Page>) => Promise<void>} */
