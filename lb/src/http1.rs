@@ -282,7 +282,7 @@ fn end(polled: Poll<hyper::Result<()>>, outcome: Option<Outcome>) -> Option<End>
     );
     Some(if error.is_parse_too_large() {
         End::Rejected(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE)
-    } else if error.is_parse() {
+    } else if error.is_parse() && !error.is_parse_version_h2() {
         End::Rejected(StatusCode::BAD_REQUEST)
     } else {
         End::Aborted

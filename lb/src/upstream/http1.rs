@@ -15,7 +15,7 @@ use std::time::Instant;
 use bytes::BytesMut;
 use http::header::{CONNECTION, CONTENT_LENGTH, TRANSFER_ENCODING, UPGRADE};
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Version};
-use hyper::body::Incoming;
+use hyper::body::{Body as _, Incoming};
 use hyper::client::conn::http1::{Builder, Connection, Parts, SendRequest};
 use hyper_util::rt::TokioIo;
 
@@ -159,18 +159,20 @@ fn build(request: &TargetRequest<'_>, offer: Option<HeaderValue>) -> Request<Out
     let mut outgoing = request.build();
     *outgoing.uri_mut() = request.head.uri.clone();
 
+    let has_body = !outgoing.body().is_end_stream();
     let headers = outgoing.headers_mut();
     let expects_body = matches!(
         request.head.method,
         Method::POST | Method::PUT | Method::PATCH
     );
-    if (expects_body || request.body.is_some()) && !headers.contains_key(CONTENT_LENGTH) {
-        match request.body {
-            // Without this header, hyper would drop the body of a GET.
-            Some(_) => headers.insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked")),
-            // RFC 9110 8.6.
-            None => headers.insert(CONTENT_LENGTH, HeaderValue::from_static("0")),
-        };
+    if has_body && !headers.contains_key(CONTENT_LENGTH) {
+        // Without this header, hyper would drop the body of a GET.
+        headers.insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
+    } else if expects_body {
+        // RFC 9110 8.6.
+        headers
+            .entry(CONTENT_LENGTH)
+            .or_insert(HeaderValue::from_static("0"));
     }
     if let Some(offer) = offer {
         set_upgrade(headers, offer);

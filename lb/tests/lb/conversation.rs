@@ -63,10 +63,7 @@ async fn an_older_client_keeps_its_connection_if_it_asks_for_that() {
         assert_eq!(answer.text(), "hello");
     }
     connection.send("GET / HTTP/1.0\r\n\r\n").await;
-    assert_eq!(
-        connection.answer().await.header("connection"),
-        Some("close")
-    );
+    assert_eq!(connection.answer().await.header("connection"), None);
     connection.closed().await;
 }
 

@@ -199,7 +199,9 @@ fn without_ours(answer: &str) -> String {
     if dates != 1 {
         return answer.to_owned();
     }
-    let is_ours = |line: &&str| !line.starts_with("date: ") && *line != "connection: close";
+    let is_ours = |line: &&str| {
+        !line.starts_with("date: ") && !line.eq_ignore_ascii_case("connection: close")
+    };
     let lines: Vec<&str> = head.split("\r\n").filter(is_ours).collect();
     format!("{}\r\n\r\n{body}", lines.join("\r\n"))
 }

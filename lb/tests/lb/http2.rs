@@ -95,19 +95,17 @@ async fn a_preface_in_two_parts_is_understood() {
 }
 
 #[tokio::test]
-async fn http_2_in_the_middle_of_a_connection_or_without_agreement_is_nonsense() {
+async fn a_late_or_unnegotiated_preface_closes_the_connection() {
     let backend = Backend::echo().await;
     let mut lb = Lb::start(&[target("b", backend.address)]).await;
     let mut connection = lb.connect().await;
     assert_eq!(connection.get("/").await.status, 200);
     connection.send(PREFACE).await;
-    assert_eq!(connection.answer().await.status, 400);
     connection.closed().await;
     let revision = lb.change(|table| https(table, &[certificate("shop", &["shop.example"])]));
     lb.until(|report| report.table_revision == revision).await;
     let mut connection = TlsClient::new().connect(lb.address).await;
     connection.send(PREFACE).await;
-    assert_eq!(connection.answer().await.status, 400);
     connection.closed().await;
 }
 
@@ -161,7 +159,9 @@ async fn trailers_pass_in_both_directions() {
     trailers.insert("x-sum", "7".parse().unwrap());
     let frames = [Frame::data(Bytes::from("hi")), Frame::trailers(trailers)];
     let body = StreamBody::new(futures_util::stream::iter(frames.map(Ok)));
-    let request = Request::post("http://shop.example/").body(BodyExt::boxed_unsync(body));
+    let request = Request::post("http://shop.example/")
+        .header("trailer", "x-sum")
+        .body(BodyExt::boxed_unsync(body));
     let answer = within(client.send(request.unwrap())).await.unwrap();
     let answer = within(answer.into_body().collect()).await.unwrap();
     assert_eq!(answer.trailers().unwrap()["grpc-status"], "0");

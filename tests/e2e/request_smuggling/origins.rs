@@ -21,7 +21,14 @@ impl Origin {
         let lines = text.lines().filter_map(|line| {
             let request = line.split_once("ASKED ")?.1;
             // Without the query.
-            Some(request.split('?').next().unwrap_or(request).trim().to_owned())
+            Some(
+                request
+                    .split('?')
+                    .next()
+                    .unwrap_or(request)
+                    .trim()
+                    .to_owned(),
+            )
         });
         Ok(lines.collect())
     }

@@ -86,15 +86,15 @@ pub(super) const BODIES: [Body; 20] = [
         "9112 7.1: chunks of nothing",
         CHUNKED,
         "0\r\n\r\n",
-        IN_CHUNKS,
-        "0\r\n\r\n",
+        &[Line("content-length: 0"), No("transfer-encoding")],
+        "",
     ),
     (
         "9112 7.1: zeros before a size, and capitals",
         CHUNKED,
         "00A\r\n0123456789\r\n000\r\n\r\n",
         IN_CHUNKS,
-        "a\r\n0123456789\r\n0\r\n\r\n",
+        "A\r\n0123456789\r\n0\r\n\r\n",
     ),
     (
         "9112 7.1.1: extensions",

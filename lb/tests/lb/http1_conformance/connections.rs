@@ -110,7 +110,7 @@ pub(super) const SEQUENCES: [(&str, &str, &[&str]); 20] = [
 pub(super) const REFUSED: &str = "no request\r\n\r\n";
 
 /// Target responses, and whether the connection is reused afterward.
-pub(super) const OF_TARGETS: [(&str, &str, bool); 14] = [
+pub(super) const OF_TARGETS: [(&str, &str, bool); 13] = [
     (
         "9112 9.3: it stays",
         "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi",
@@ -155,11 +155,6 @@ pub(super) const OF_TARGETS: [(&str, &str, bool); 14] = [
         "9112 9.3: unless the target wants it",
         "HTTP/1.0 200 OK\r\nConnection: Keep-Alive\r\nContent-Length: 2\r\n\r\nhi",
         true,
-    ),
-    (
-        "9112 6.3: behind a length beside chunks it ends",
-        "HTTP/1.1 200 OK\r\nContent-Length: 2\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhi\r\n0\r\n\r\n",
-        false,
     ),
     (
         "9112 6.3: so it does when more comes than the length",

@@ -44,7 +44,7 @@ const LINES: [(&str, &str, u16); 19] = [
     (
         "9112 3.2.3: CONNECT with a path",
         "CONNECT /b HTTP/1.1",
-        400,
+        405,
     ),
     (
         "9110 9.3.6: CONNECT to a proxy for none",

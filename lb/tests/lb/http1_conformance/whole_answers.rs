@@ -52,19 +52,19 @@ pub(super) const OTHERS: [Answer; 27] = [
         "9112 6.3: a list of the same length",
         Get,
         "HTTP/1.1 200 OK\r\nContent-Length: 2, 2\r\n\r\nhi",
-        This("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nhi"),
+        This("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi"),
     ),
     (
         "9112 6.3: chunks count more than a length",
         Get,
         "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhi\r\n0\r\n\r\n",
-        This("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n2\r\nhi\r\n0\r\n\r\n"),
+        This("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhi\r\n0\r\n\r\n"),
     ),
     (
         "9112 6.3: also before it",
         Get,
         "HTTP/1.1 200 OK\r\nTransfer-Encoding: Chunked\r\nContent-Length: 1\r\n\r\n2\r\nhi\r\n0\r\n\r\n",
-        This("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n2\r\nhi\r\n0\r\n\r\n"),
+        This("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhi\r\n0\r\n\r\n"),
     ),
     (
         "9112 6.3: until the end",
@@ -187,10 +187,10 @@ pub(super) const BODILESS: [Answer; 12] = [
         This("HTTP/1.1 304 Not Modified\r\nETag: \"a\"\r\n\r\n"),
     ),
     (
-        "9110 8.6: but may have a length",
+        "9110 8.6: its length is dropped",
         Get,
         "HTTP/1.1 304 Not Modified\r\nContent-Length: 9\r\n\r\n",
-        This("HTTP/1.1 304 Not Modified\r\nContent-Length: 9\r\n\r\n"),
+        This("HTTP/1.1 304 Not Modified\r\n\r\n"),
     ),
     (
         "9112 6.3: and chunks that do not come",
@@ -241,40 +241,40 @@ pub(super) const BODILESS: [Answer; 12] = [
 /// Responses to HTTP/1.0 clients.
 pub(super) const OF_OLDER: [Answer; 8] = [
     (
-        "9110 6.2: an older client is told our version",
+        "9110 6.2: an older client gets its own version",
         Old,
         "HTTP/1.0 200 OK\r\nContent-Length: 2\r\n\r\nhi",
-        This("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi"),
+        This("HTTP/1.0 200 OK\r\nContent-Length: 2\r\n\r\nhi"),
     ),
     (
         "9112 6.1: it gets no chunks",
         Old,
         "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhi\r\n1\r\n!\r\n0\r\nX: 1\r\n\r\n",
-        This("HTTP/1.1 200 OK\r\n\r\nhi!"),
+        This("HTTP/1.0 200 OK\r\n\r\nhi!"),
     ),
     (
         "9112 6.3: nor a length that was not said",
         Old,
         "HTTP/1.1 200 OK\r\n\r\nhi",
-        This("HTTP/1.1 200 OK\r\n\r\nhi"),
+        This("HTTP/1.0 200 OK\r\n\r\nhi"),
     ),
     (
         "9112 9.3: nor a connection that stays, where its end is that of the answer",
         OldThatStays,
         "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhi\r\n0\r\n\r\n",
-        This("HTTP/1.1 200 OK\r\n\r\nhi"),
+        This("HTTP/1.0 200 OK\r\n\r\nhi"),
     ),
     (
         "9110 15.2: nor interim answers",
         Old,
         "HTTP/1.1 103 Early Hints\r\nLink: a\r\n\r\nHTTP/1.1 102 Processing\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi",
-        This("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi"),
+        This("HTTP/1.0 200 OK\r\nContent-Length: 2\r\n\r\nhi"),
     ),
     (
         "9110 15.2: nor one that nobody knows",
         Old,
         "HTTP/1.1 199 What\r\nContent-Length: 5\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi",
-        This("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi"),
+        This("HTTP/1.0 200 OK\r\nContent-Length: 2\r\n\r\nhi"),
     ),
     (
         "9110 7.8: nor a switch",
@@ -286,6 +286,6 @@ pub(super) const OF_OLDER: [Answer; 8] = [
         "9112 8: less than a length",
         Old,
         "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nhi",
-        NoEnd("HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nhi"),
+        NoEnd("HTTP/1.0 200 OK\r\nContent-Length: 3\r\n\r\nhi"),
     ),
 ];

@@ -149,7 +149,7 @@ async fn an_answer_that_is_malformed_is_a_502_or_breaks_off_and_the_next_one_is_
 /// Returns the raw response that an HTTP/1.1 client receives.
 async fn text_of_http1(lb: &Lb) -> String {
     let mut connection = lb.connect().await;
-    let request = "GET / HTTP/1.1\r\nHost: lb\r\nConnection: close\r\n\r\n";
+    let request = "GET / HTTP/1.1\r\nHost: lb\r\nTE: trailers\r\nConnection: close\r\n\r\n";
     connection.send(request).await;
     let mut text = String::new();
     within(connection.stream.read_to_string(&mut text))

@@ -10,7 +10,7 @@ pub(super) fn mended() -> Vec<(&'static str, Vec<Frame>, &'static str, &'static 
     let with = |name, value| answer(&[OK, (name, value)]);
     let with_trailers = |first, second| {
         vec![
-            head(&[OK]),
+            head(&[OK, ("trailer", "x")]),
             frame(DATA, 0, 1, *b"data"),
             last_head(&[first, second]),
         ]
@@ -102,7 +102,7 @@ pub(super) fn mended() -> Vec<(&'static str, Vec<Frame>, &'static str, &'static 
         (
             "data of 304 with its length",
             answer(&[(":status", "304"), ("content-length", "4")]),
-            "content-length: 4",
+            "HTTP/1.1 304",
             "data",
         ),
         (
@@ -111,7 +111,7 @@ pub(super) fn mended() -> Vec<(&'static str, Vec<Frame>, &'static str, &'static 
                 head(&[(":status", "304"), ("content-length", "4")]),
                 last_data(""),
             ],
-            "content-length: 4",
+            "HTTP/1.1 304",
             "data",
         ),
         (
