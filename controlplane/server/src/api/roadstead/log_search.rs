@@ -394,6 +394,7 @@ fn to_proto(found: Match) -> LogMatch {
     };
     LogMatch {
         log_stream_name: Some(found.stream.name.clone()),
+        service: found.stream.service.clone(),
         task: Some(found.stream.task.clone()),
         container: Some(found.stream.container.clone()),
         event: Some(event(found.line)),
