@@ -219,12 +219,10 @@ async fn serve(config: Config, maintenance: &Arc<Maintenance>) -> Result<(), Err
     maintenance.begin(&stop);
     match Box::pin(roadstead_server::run(config, stop)).await {
         // With this exit code, systemd does not restart the server.
-        Err(error @ (ServerError::Revoked(_) | ServerError::FixedSetting { .. })) => {
-            Err(Error::Ended {
-                code: 64,
-                failure: Some(error.to_string()),
-            })
-        }
+        Err(error @ ServerError::Revoked(_)) => Err(Error::Ended {
+            code: 64,
+            failure: Some(error.to_string()),
+        }),
         served => Ok(served.map_err(anyhow::Error::from)?),
     }
 }

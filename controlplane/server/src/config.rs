@@ -10,6 +10,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use roadstead_client::Endpoint;
+use roadstead_core::state::Identity;
 use roadstead_store::blobs::{AccessKey, Bucket};
 use serde::{Deserialize, Serialize};
 
@@ -105,6 +106,21 @@ pub struct Remote {
 }
 
 impl Config {
+    /// Describes each setting that has no effect, because the control plane was created with another value.
+    pub(crate) fn conflicts(&self, identity: &Identity) -> Vec<String> {
+        let region = (!self.any_region).then_some(&self.region);
+        let settings = [
+            ("account", self.account.as_ref(), &identity.account),
+            ("region", region, &identity.region),
+        ];
+        Vec::from_iter(settings.into_iter().filter_map(|(key, configured, stored)| {
+            let value = configured.filter(|value| !stored.is_empty() && *value != stored)?;
+            Some(format!(
+                "the {key} setting `{value}` has no effect, because this control plane was created with `{stored}`"
+            ))
+        }))
+    }
+
     /// Returns the defaults for a single-server control plane that serves only its own host.
     #[must_use]
     pub fn new(id: u64, data_dir: PathBuf, socket: PathBuf) -> Self {
@@ -181,5 +197,33 @@ impl FromStr for AuditDestination {
                 "expected syslog://HOST[:PORT], syslog+tcp://HOST[:PORT] or https://…",
             )),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_configured_value_conflicts_with_the_stored_one() {
+        let identity = Identity {
+            region: "eu-west-1".to_owned(),
+            account: "123456789012".to_owned(),
+            ..Identity::default()
+        };
+        let mut config = Config::new(1, PathBuf::new(), PathBuf::new());
+        assert!(config.conflicts(&identity).is_empty());
+
+        config.account = Some(identity.account.clone());
+        (config.region, config.any_region) = ("us-west-2".to_owned(), false);
+        let conflicts = config.conflicts(&identity);
+        assert!(
+            matches!(&conflicts[..], [region] if region.contains("`us-west-2`") && region.contains("`eu-west-1`"))
+        );
+
+        config.account = Some("000000000000".to_owned());
+        assert_eq!(config.conflicts(&identity).len(), 2);
+        // A joining server has no stored values yet.
+        assert!(config.conflicts(&Identity::default()).is_empty());
     }
 }

@@ -67,10 +67,6 @@ pub enum ServerError {
          control plane, so copy it first. Then run `roadstead-provision --remove server`, and join the host again"
     )]
     Revoked(u64),
-    #[error(
-        "{key}: this control plane was created with `{stored}`, which cannot be changed; remove the setting, or use that value"
-    )]
-    FixedSetting { key: &'static str, stored: String },
     #[error(transparent)]
     DiskFull(#[from] DiskFull),
     #[error(transparent)]
@@ -132,6 +128,8 @@ async fn run_as_member(config: &Arc<Config>, stop: CancellationToken) -> Result<
         stop.clone()
             .run_until_cancelled_owned(clock::save_regularly(config.data_dir.clone())),
     );
+    let conflicts = identity::report(Arc::clone(config), node.watch());
+    tasks.spawn(stop.clone().run_until_cancelled_owned(conflicts));
     let sealing_keys = Arc::new(sealing::Store::new(&config.data_dir));
     let api = services::start(&node, config, &sealing_keys, &tasks, &stop);
     if let Some(at) = config.aws {
@@ -174,7 +172,6 @@ async fn run_as_member(config: &Arc<Config>, stop: CancellationToken) -> Result<
         error = node.failed() => (Err(error.into()), true),
         // Servers that were written off would otherwise elect a leader of their own.
         () = node.revoked() => (Err(ServerError::Revoked(node.id())), true),
-        Err(error) = identity::check(config, node.watch()) => (Err(error), true),
         full = disk::until_full(&config.data_dir) => (Err(full.into()), true),
     };
     stop.cancel();

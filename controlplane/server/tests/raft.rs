@@ -137,25 +137,23 @@ async fn a_refused_request_names_the_field_and_the_exception() {
 }
 
 #[tokio::test]
-async fn the_account_and_the_region_cannot_change_after_the_first_start() {
-    for (account, region, expected) in [
-        ("000000000000", "eu-west-1", "`123456789012`"),
-        ("123456789012", "us-east-1", "`eu-west-1`"),
-    ] {
-        let mut server = Server::alone();
-        server.config.account = Some("123456789012".to_owned());
-        server.config.region = "eu-west-1".to_owned();
-        server.config.any_region = false;
-        server.start();
-        server.create_cluster("prod").await;
-        server.stop().await;
+async fn a_wrong_account_or_region_neither_stops_a_server_nor_changes_its_arns() {
+    let mut server = Server::alone();
+    server.start();
+    server.create_cluster("prod").await;
 
-        let mut config = server.config.clone();
-        config.account = Some(account.to_owned());
-        config.region = region.to_owned();
-        let run = roadstead_server::run(config, tokio_util::sync::CancellationToken::new());
-        let ended = tokio::time::timeout(std::time::Duration::from_secs(20), Box::pin(run)).await;
-        let error = ended.unwrap().unwrap_err().to_string();
-        assert!(error.contains(expected), "{error}");
-    }
+    server.config.account = Some("123456789012".to_owned());
+    server.config.region = "eu-west-1".to_owned();
+    server.config.any_region = false;
+    server.restart().await;
+    server.create_cluster("staging").await;
+
+    let mut client = server.client().await;
+    let listed = client.list_clusters(ListClustersRequest::default()).await;
+    assert_eq!(
+        listed.unwrap().into_inner().cluster_arns,
+        ["prod", "staging"]
+            .map(|name| format!("arn:aws:ecs:us-east-1:000000000000:cluster/{name}"))
+    );
+    server.stop().await;
 }

@@ -1,31 +1,21 @@
-//! Checks the settings that are fixed when the control plane is created.
+//! Reports the settings that conflict with the values that the control plane was created with.
+//!
+//! The server keeps running with the stored values. It may already be a voter when it learns them, so an exit could cost the quorum.
 
 use std::sync::Arc;
 
 use roadstead_core::ClusterState;
 use tokio::sync::watch;
+use tracing::error;
 
-use super::ServerError;
 use crate::Config;
 
-/// Waits until the state has an identity, which can take an election. Fails if a configured value differs from it.
-pub(super) async fn check(
-    config: &Config,
-    mut states: watch::Receiver<Arc<ClusterState>>,
-) -> Result<(), ServerError> {
+/// Waits until the state has an identity, which can take an election or a join.
+pub(super) async fn report(config: Arc<Config>, mut states: watch::Receiver<Arc<ClusterState>>) {
     let named = states.wait_for(|state| !state.identity.control_plane_id.is_empty());
-    let Ok(identity) = named.await.map(|state| state.identity.clone()) else {
-        return Ok(());
-    };
-
-    let region = (!config.any_region).then_some(&config.region);
-    for (key, configured, stored) in [
-        ("account", config.account.as_ref(), identity.account),
-        ("region", region, identity.region),
-    ] {
-        if configured.is_some_and(|value| *value != stored) {
-            return Err(ServerError::FixedSetting { key, stored });
+    if let Ok(state) = named.await {
+        for conflict in config.conflicts(&state.identity) {
+            error!("{conflict}; remove the setting, and restart this server");
         }
     }
-    Ok(())
 }

@@ -61,6 +61,14 @@ async fn diagnose(api: &Api, _request: DiagnoseRequest) -> Result<DiagnoseRespon
     });
     findings.extend(about_state.await.into_iter().flatten());
     findings.extend(sizes(api).await);
+    let conflicts = api.services.config.conflicts(&api.node.newest().identity);
+    findings.extend(conflicts.into_iter().map(|found| findings::Finding {
+        severity: findings::Severity::Warning,
+        check: "settings",
+        about: format!("server {}", api.node.id()),
+        found,
+        advice: "Remove the setting, and restart that server.".to_owned(),
+    }));
     findings.sort_by_key(|finding| Reverse(finding.severity));
     let to_proto = |finding: findings::Finding| Finding {
         severity: Some(finding.severity.name().to_owned()),
