@@ -27,7 +27,10 @@ function flatten(value, path) {
 /** Returns a copy without the values of environment variables, which are often passwords. */
 export function masked(definition) {
   const copy = structuredClone(definition);
-  for (const { environment = [] } of copy.containerDefinitions) for (const variable of environment) variable.value &&= "***";
+  for (const { environment = [], roadstead: { secretTemplates = {} } = {} } of copy.containerDefinitions) {
+    for (const variable of environment) variable.value &&= "***";
+    for (const name of Object.keys(secretTemplates)) secretTemplates[name] = "***";
+  }
   return copy;
 }
 

@@ -1,3 +1,5 @@
+mod console_form;
+
 use std::fs;
 
 use expect_test::expect;

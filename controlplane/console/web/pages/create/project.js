@@ -1,103 +1,21 @@
-// Converts the service form to a project, and a deployed project back to the form.
+// Reads a deployed project back into the service form, and keeps the form away from the resources of other owners.
 
 import { call } from "../../connection.js";
 import { content } from "../../definition.js";
 import { scalingResource } from "../../parts/scaling.js";
+import { FORM_TAG, POLICY } from "./request.js";
 
 /** @import {Plan} from "../../parts/release.js" */
-/**
- * @typedef {{family?: string, containerDefinitions: {name: string, image?: string, portMappings?: {containerPort: number}[]}[]}} Definition
- * @typedef {object} Settings
- * @property {string} cluster
- * @property {string} name The name of the project, and of each of its resources.
- * @property {string} json The task definition.
- * @property {string} count
- * @property {string} port Empty for a service without a load balancer.
- * @property {string} healthPath
- * @property {boolean} scales
- * @property {string} minimum
- * @property {string} maximum
- * @property {string} cpuPercent
- */
-
-/** Marks a service whose settings the form can replace. */
-const FORM_TAG = { key: "managed-by", value: "console" };
-const POLICY = "cpu";
-/** How long `ctl up` lets a service behind a load balancer take to start. */
-const START_SECONDS = 300;
+/** @import {Settings} from "./request.js" */
 
 /** @param {{tags?: {key: string, value: string}[]}} service */
 export const isFromForm = ({ tags = [] }) => tags.some(({ key, value }) => key === FORM_TAG.key && value === FORM_TAG.value);
 
 /** @type {(cluster: string, image?: string) => Settings} */
 export function initialSettings(cluster, image = "") {
-  const container = { name: "app", image, memoryReservation: 64, portMappings: [{ containerPort: 80 }] };
+  const container = { name: "app", image, portMappings: [{ containerPort: 80 }] };
   const json = JSON.stringify({ networkMode: "awsvpc", containerDefinitions: [container] }, null, 2);
   return { cluster, name: "", json, count: "1", port: "", healthPath: "", scales: false, minimum: "1", maximum: "10", cpuPercent: "70" };
-}
-
-/**
- * Has the settings that `ctl up` gives to an HTTP port of a Compose file.
- * @param {Settings} settings
- */
-const targetGroup = ({ name, healthPath }) => ({
-  Name: name,
-  Protocol: "HTTP",
-  HealthCheckPath: healthPath || "/",
-  Matcher: { HttpCode: healthPath ? "200-399" : "200-499" },
-  HealthCheckIntervalSeconds: 5,
-  HealthCheckTimeoutSeconds: 4,
-  HealthyThresholdCount: 2,
-  Attributes: [{ Key: "deregistration_delay.timeout_seconds", Value: "90" }],
-});
-
-/** @param {Settings} settings */
-const scaling = ({ name, minimum, maximum, cpuPercent }) => ({
-  Service: name,
-  MinCapacity: Number(minimum),
-  MaxCapacity: Number(maximum),
-  Policies: [
-    {
-      PolicyName: POLICY,
-      PolicyType: "TargetTrackingScaling",
-      TargetTrackingScalingPolicyConfiguration: {
-        TargetValue: Number(cpuPercent),
-        PredefinedMetricSpecification: { PredefinedMetricType: "ECSServiceAverageCPUUtilization" },
-      },
-    },
-  ],
-});
-
-/**
- * Returns the request that `ctl up --prune` sends for a Compose file with these settings. The server adds its defaults.
- * @type {(settings: Settings, definition: Definition) => object}
- */
-export function releaseRequest(settings, definition) {
-  const { cluster, name, count, port, scales } = settings;
-  const [container] = definition.containerDefinitions;
-  const target = { targetGroupArn: name, containerName: container.name, containerPort: container.portMappings?.[0]?.containerPort };
-  const listener = { Protocol: "HTTP", Port: Number(port), DefaultActions: [{ Type: "forward", TargetGroupArn: name }] };
-  const service = {
-    serviceName: name,
-    taskDefinition: name,
-    desiredCount: Number(scales ? settings.minimum : count),
-    loadBalancers: port ? [target] : [],
-    healthCheckGracePeriodSeconds: port ? START_SECONDS : undefined,
-    tags: [FORM_TAG],
-  };
-  const spec = {
-    project: { name },
-    up: true,
-    fromCompose: true,
-    prune: true,
-    configuration: JSON.stringify({ source: {}, containers: { [`${name}/${container.name}`]: { receives: "Unmentioned" } } }),
-    taskDefinitions: [{ ...definition, family: name }],
-    targetGroups: port ? [targetGroup(settings)] : [],
-    loadBalancers: port ? [{ loadBalancer: { Name: name }, listeners: [{ listener }] }] : [],
-    services: [service],
-    scaling: scales ? [JSON.stringify(scaling(settings))] : [],
-  };
-  return { cluster, spec };
 }
 
 /**

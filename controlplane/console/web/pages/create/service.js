@@ -9,7 +9,8 @@ import { go } from "../../route.js";
 import { html, useState } from "../../view.js";
 import { DefinitionFields, parse } from "./definition.js";
 import { useDraft } from "./draft.js";
-import { foreignResource, initialSettings, loadSettings, releaseRequest } from "./project.js";
+import { foreignResource, initialSettings, loadSettings } from "./project.js";
+import { releaseRequest } from "./request.js";
 
 function ClusterChoice({ overview, value: cluster, onValue }) {
   const hosts = [...overview.rows.values()].filter((row) => row.kind === "instance" && row.health === "healthy");
@@ -82,6 +83,10 @@ function ServiceForm({ initial, overview }) {
         </div>`
       }
       <${DefinitionFields} json=${json} setJson=${field("json").onValue} hidesFamily />
+      ${
+        ["bridge", "host"].includes(definition?.networkMode) &&
+        html`<p class="note degraded">Only the awsvpc network mode isolates this service from the tasks of other projects.</p>`
+      }
       <div class="fields pairs">
         <${Field} label="HTTP port" type="number" min="1" max="65535" ...${field("port")}
           hint="The load balancers open it to every client. Leave it empty for a service without requests." />

@@ -101,9 +101,15 @@ impl Tab {
                 Some(seen),
             )
         };
+        // The service form reads a definition back, and must not lose its extensions.
+        let is_aws = operation.service.is_some() && operation.name != "DescribeTaskDefinition";
         let context = RequestContext {
             origin: Some(self.from),
-            dialect: operation.service.map_or(Dialect::Native, |_| Dialect::Aws),
+            dialect: if is_aws {
+                Dialect::Aws
+            } else {
+                Dialect::Native
+            },
             address: self.address.clone(),
             ..RequestContext::native(Some(caller), self.author())
         };
