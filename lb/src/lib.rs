@@ -53,8 +53,6 @@ mod http2;
 mod linger;
 mod login;
 mod metrics;
-#[cfg(test)]
-mod mutation;
 mod probe;
 mod progress;
 mod protocol;

@@ -5,9 +5,9 @@ use std::net::IpAddr;
 use futures_util::FutureExt as _;
 use proptest::prelude::*;
 use proptest::sample::select;
+use roadstead_fuzz::mutation::{any_or_mutated, cut};
 
 use super::*;
-use crate::mutation::{any_or_mutated, cut};
 
 const V1: [&str; 4] = [
     "PROXY TCP4 192.0.2.1 192.0.2.2 50000 443\r\nGET / HTTP/1.1\r\n",

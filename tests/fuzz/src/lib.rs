@@ -4,6 +4,7 @@
 //! instrumentation, and libFuzzer then mutates the seeds.
 
 mod libfuzzer;
+pub mod mutation;
 
 use std::ops::Range;
 

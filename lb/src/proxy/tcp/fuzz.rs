@@ -5,11 +5,11 @@ use std::sync::Arc;
 use futures_util::FutureExt as _;
 use proptest::prelude::*;
 use roadstead_client::crypto;
+use roadstead_fuzz::mutation::{any_or_mutated, cut};
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, SupportedProtocolVersion};
 
 use super::*;
-use crate::mutation::{any_or_mutated, cut};
 
 const NAME: &str = "shop.example";
 

@@ -62,29 +62,27 @@ fn mutated<M: AsRef<[u8]>>(messages: &[M]) -> impl Strategy<Value = Vec<u8>> + u
 }
 
 /// Generates a mutated message or random bytes.
-pub(crate) fn any_or_mutated<M: AsRef<[u8]>>(
-    messages: &[M],
-) -> impl Strategy<Value = Vec<u8>> + use<M> {
+pub fn any_or_mutated<M: AsRef<[u8]>>(messages: &[M]) -> impl Strategy<Value = Vec<u8>> + use<M> {
     prop_oneof![1 => vec(any::<u8>(), 0..200), 4 => mutated(messages)]
 }
 
 /// A message with split points.
 #[derive(Debug, Clone)]
-pub(crate) struct Cut {
-    pub(crate) bytes: Vec<u8>,
+pub struct Cut {
+    pub bytes: Vec<u8>,
     places: Vec<usize>,
 }
 
 impl Cut {
     /// Returns its parts; some may be empty.
-    pub(crate) fn parts(&self) -> impl Iterator<Item = &[u8]> {
+    pub fn parts(&self) -> impl Iterator<Item = &[u8]> {
         let places = self.places.windows(2);
         places.map(|place| &self.bytes[place[0]..place[1]])
     }
 }
 
 /// Splits messages at random positions.
-pub(crate) fn cut(messages: impl Strategy<Value = Vec<u8>>) -> impl Strategy<Value = Cut> {
+pub fn cut(messages: impl Strategy<Value = Vec<u8>>) -> impl Strategy<Value = Cut> {
     (messages, vec(any::<Index>(), 0..6)).prop_map(|(bytes, places)| {
         let end = bytes.len();
         let mut places: Vec<_> = places.iter().map(|place| place.index(end + 1)).collect();
