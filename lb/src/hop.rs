@@ -1,21 +1,20 @@
 //! Hop-by-hop headers, which are not forwarded (RFC 9110 7.6.1).
 
-use http::header::{CONNECTION, CONTENT_LENGTH, HOST, HeaderName, TE, TRANSFER_ENCODING, UPGRADE};
+use http::header::{CONNECTION, CONTENT_LENGTH, HOST, HeaderName, TRANSFER_ENCODING};
 use http::{HeaderMap, HeaderValue};
 
-/// Headers that are always hop-by-hop. This includes the transfer coding, because each hop frames the body again.
-static ALWAYS: [HeaderName; 6] = [
-    CONNECTION,
-    TRANSFER_ENCODING,
-    TE,
-    UPGRADE,
-    HeaderName::from_static("keep-alive"),
-    HeaderName::from_static("proxy-connection"),
-];
-
-/// Returns whether a header is always hop-by-hop.
+/// Returns whether a header is always hop-by-hop. This includes the transfer coding, because each hop frames the body again.
 pub(crate) fn is_hop_by_hop(name: &HeaderName) -> bool {
-    ALWAYS.contains(name)
+    matches!(
+        name.as_str(),
+        "connection" | "keep-alive" | "proxy-connection" | "te" | "transfer-encoding" | "upgrade"
+    )
+}
+
+fn remove_hop_by_hop(headers: &mut HeaderMap) {
+    while let Some(name) = headers.keys().find(|name| is_hop_by_hop(name)) {
+        headers.remove(name.clone());
+    }
 }
 
 /// Returns the other headers that a `Connection` header's value names.
@@ -32,19 +31,19 @@ fn named(value: &[u8]) -> impl Iterator<Item = HeaderName> + '_ {
 
 /// Applies [`named`] to all `Connection` headers.
 pub(crate) fn private(headers: &HeaderMap) -> Vec<HeaderName> {
-    let connection = headers.get_all(CONNECTION).iter();
-    connection
-        .flat_map(|value| named(value.as_bytes()))
-        .collect()
+    let mut names = Vec::new();
+    for value in headers.get_all(CONNECTION) {
+        names.extend(named(value.as_bytes()));
+    }
+    names
 }
 
 /// Removes the hop-by-hop headers of a response, and reduces a list of equal lengths to one (RFC 9110 8.6).
 pub(crate) fn clean_response(headers: &mut HeaderMap) {
-    let mut dropped = private(headers);
-    dropped.extend(headers.keys().filter(|name| is_hop_by_hop(name)).cloned());
-    for name in dropped {
+    for name in private(headers) {
         headers.remove(name);
     }
+    remove_hop_by_hop(headers);
 
     if let Some(length) = repeated_length(headers) {
         headers.insert(CONTENT_LENGTH, length);
@@ -65,9 +64,9 @@ pub(crate) fn has_other_coding(headers: &HeaderMap) -> bool {
 
 /// Trims trailers, and removes the fields that must be known before the body (RFC 9110 6.5.1).
 pub(crate) fn sanitize_trailers(trailers: &mut HeaderMap) {
-    for name in ALWAYS.iter().chain([&CONTENT_LENGTH, &HOST]) {
-        trailers.remove(name);
-    }
+    remove_hop_by_hop(trailers);
+    trailers.remove(CONTENT_LENGTH);
+    trailers.remove(HOST);
     trim(trailers);
 }
 

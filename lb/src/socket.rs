@@ -3,18 +3,22 @@
 //! Four system calls account for most of a request's cost. libc makes each a cancellation point, which takes two locked
 //! instructions in a multithreaded program, so this module calls the kernel directly through rustix.
 
-use std::io;
+use std::io::{self, Write as _};
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use arrayvec::ArrayVec;
 use nix::sys::socket::getsockopt;
 use nix::{getsockopt_impl, libc, sockopt_impl};
-use rustix::net::{RecvFlags, SendFlags, recv, send};
+use rustix::net::{RecvFlags, SendAncillaryBuffer, SendFlags, recv, send, sendmsg};
 use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
+
+/// Shorter output is copied together and written by one `send`, which costs the kernel less than `sendmsg`.
+const MAX_JOINED_BYTES: usize = 2048;
 
 sockopt_impl!(
     /// The kernel's `tcp_info`, up to and including `tcpi_segs_in`.
@@ -65,6 +69,22 @@ impl Socket {
     pub(crate) fn reset_at_end(&self) {
         // It may be broken already.
         drop(SockRef::from(&self.0).set_linger(Some(Duration::ZERO)));
+    }
+
+    /// Runs `send`, which writes up to `length` bytes, once the socket is writable.
+    fn poll_send(
+        &self,
+        cx: &mut Context<'_>,
+        length: usize,
+        send: impl Fn() -> rustix::io::Result<usize>,
+    ) -> Poll<io::Result<usize>> {
+        loop {
+            ready!(self.0.poll_write_ready(cx))?;
+            let written = self.act(Interest::WRITABLE, length, &send);
+            if written.is_ready() {
+                return written;
+            }
+        }
     }
 
     /// Runs the read or write `act` if the socket is ready. `wanted` is the buffer length.
@@ -125,23 +145,35 @@ impl AsyncWrite for Socket {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        loop {
-            ready!(self.0.poll_write_ready(cx))?;
-            let written = self.act(Interest::WRITABLE, bytes.len(), || {
-                send(&self.0, bytes, SendFlags::NOSIGNAL)
-            });
-            if written.is_ready() {
-                return written;
-            }
-        }
+        self.poll_send(cx, bytes.len(), || {
+            send(&self.0, bytes, SendFlags::NOSIGNAL)
+        })
     }
 
     fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write_vectored(cx, slices)
+        let length = slices.iter().map(|slice| slice.len()).sum();
+        match slices {
+            [only] => self.poll_write(cx, only),
+            _ if length <= MAX_JOINED_BYTES => {
+                let mut joined = ArrayVec::<u8, MAX_JOINED_BYTES>::new();
+                for slice in slices {
+                    joined.write_all(slice)?;
+                }
+                self.poll_write(cx, &joined)
+            }
+            _ => self.poll_send(cx, length, || {
+                sendmsg(
+                    &self.0,
+                    slices,
+                    &mut SendAncillaryBuffer::default(),
+                    SendFlags::NOSIGNAL,
+                )
+            }),
+        }
     }
 
     fn is_write_vectored(&self) -> bool {

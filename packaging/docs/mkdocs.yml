@@ -217,7 +217,7 @@ nav:
               - design/0014-bounds-and-waiting.md
               - design/0015-what-a-fault-costs.md
               - design/0016-http-1-1-on-hyper.md
-              - design/0018-memory-that-a-thread-shares.md
+              - design/0018-load-balancer-cpu.md
               - design/0019-targets-in-tls.md
               - design/0020-a-path-is-read-in-two-ways.md
               - design/0022-one-network-from-raft.md

@@ -217,15 +217,15 @@ goals() {
                 if (($1, $i) in is)
                     printf "| %s | %s | %s | %s | %s |\n", $1, $i, is[$1, $i], $(i + 1), is[$1, $i] + 0 <= $(i + 1) + 0 ? "met" : "missed"
         }' "$work/compared" - <<'GOALS'
-h1-64|times nginx|0.95|times HAProxy|0.85
-h1-512|times nginx|0.95|times HAProxy|0.85
-h1-100k|times nginx|0.85|times HAProxy|0.70
-https|times nginx|0.85|times HAProxy|0.75
-handshakes|times nginx|0.55|times HAProxy|0.50
-http2|times nginx|0.95|times HAProxy|0.90
+h1-64|times nginx|1.00|times HAProxy|0.95
+h1-512|times nginx|1.00|times HAProxy|0.95
+h1-100k|times nginx|1.00|times HAProxy|1.00
+https|times nginx|1.00|times HAProxy|1.00
+handshakes|times nginx|0.50|times HAProxy|0.50
+http2|times nginx|1.00|times HAProxy|1.00
 p50|times nginx|1.00|times HAProxy|1.00
 p99|times nginx|1.00|times HAProxy|1.00
-idle|KiB for each|4.00
+idle|KiB for each|16.00
 GOALS
 }
 

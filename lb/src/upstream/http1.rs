@@ -75,6 +75,16 @@ impl Http1Connection {
         self.running.is_some() && self.requests.is_ready() && self.link.is_flushed()
     }
 
+    /// Ends an exchange whose response is complete, and returns whether the connection can be reused.
+    pub(super) fn release(&mut self) -> bool {
+        // If hyper already waits for the next request, only the channels of the last one have woken it since.
+        if self.requests.is_ready() {
+            self.link.take_wakeup();
+        }
+        self.idle_since = Instant::now();
+        self.is_idle()
+    }
+
     /// Like [`Self::is_idle`], but asks the kernel.
     pub(crate) fn is_confirmed_idle(&mut self) -> bool {
         self.link.request_check();

@@ -84,8 +84,7 @@ impl Pool {
         mut connection: Box<Http1Connection>,
         closed: impl Fn() -> bool,
     ) {
-        if connection.is_idle() {
-            connection.idle_since = Instant::now();
+        if connection.release() {
             self.0.put(worker, connection, closed);
         }
     }
