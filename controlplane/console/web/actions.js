@@ -53,13 +53,17 @@ export const resume = ({ cluster, service }, { serviceDeploymentArn }, { hookId 
   effect: "The deployment resumes.",
 });
 
-export const deleteService = ({ cluster, service }) => ({
-  label: "Delete service",
-  danger: true,
-  command: sh`ctl service delete ${service} --force --cluster ${cluster}`,
-  calls: [["ecs:DeleteService", { cluster, service, force: true }]],
-  effect: "All its tasks drain and stop, and its auto scaling is deleted. Its task definitions, volumes and logs are kept.",
-});
+/** Auto scaling belongs to the service's name, so it would outlive the service. */
+export function deleteService({ cluster, service }, hasScaling) {
+  const first = hasScaling ? [endScaling({ cluster, service })] : [];
+  return {
+    label: "Delete service",
+    danger: true,
+    command: [...first.map(({ command }) => command), sh`ctl service delete ${service} --force --cluster ${cluster}`].join("\n"),
+    calls: [...first.flatMap(({ calls }) => calls), ["ecs:DeleteService", { cluster, service, force: true }]],
+    effect: "All its tasks drain and stop. Its task definitions, volumes and logs are kept.",
+  };
+}
 
 export const endScaling = ({ cluster, service }) => ({
   label: "Turn off auto scaling",

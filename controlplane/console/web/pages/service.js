@@ -103,7 +103,7 @@ function Change({ of, row, view: { service } }) {
       }
       <${Section} title="Restart or delete">
         <${Action} action=${actions.redeploy(of)} refresh=${row.detail} onDone=${follow} />
-        <${Action} action=${actions.deleteService(of)} onDone=${() => go([""])} />
+        <${Action} action=${actions.deleteService(of, Boolean(scaling))} onDone=${() => go([""])} />
       <//>
     </div>
   `;

@@ -10,11 +10,9 @@ use roadstead_core::arn::name_id;
 use roadstead_core::state::document::scalable_target::{
     NAMESPACE, ScalableTarget, SuspendedState, check_bounds,
 };
-use roadstead_core::state::document::scaling_policy::ScalingPolicy;
-use roadstead_core::state::document::scheduled_action::ScheduledAction;
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::state::service::scaling::service_of;
-use roadstead_core::{ClusterState, Command, Exception, Timestamp};
+use roadstead_core::{ClusterState, Exception, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -25,7 +23,7 @@ use crate::clock;
 use crate::convert::tag::{TagMap, Tags};
 use crate::convert::{passes, seconds};
 use crate::error::{ApiError, fault, not_found};
-use crate::store::document::{self, Document as _};
+use crate::store::document;
 use resource_id::{ResourceId, as_written, selects};
 
 operations! {
@@ -256,21 +254,11 @@ async fn deregister(
 ) -> Result<Nothing, ApiError> {
     check(&request.service_namespace, &request.scalable_dimension)?;
     let resource = request.resource_id.key;
-    let decide = |state: &ClusterState| match removal(state, &resource) {
-        commands if commands.is_empty() => Err(missing(&resource)),
-        commands => Ok(Command::Atomic(commands)),
-    };
-    api.retry(&decide).await.map(|_| Nothing {})
-}
-
-/// Returns the commands that delete a scalable target with its policies and scheduled actions. Target tracking alarms end with their policy.
-pub(super) fn removal(state: &ClusterState, resource: &str) -> Vec<Command> {
-    let keys = |kind| state.documents_under(kind, format!("{resource} "));
-    let policies =
-        keys(ScalingPolicy::KIND).map(|(key, _)| document::removal::<ScalingPolicy>(state, key));
-    let actions = keys(ScheduledAction::KIND)
-        .map(|(key, _)| document::removal::<ScheduledAction>(state, key));
-    let target = document::is_stored::<ScalableTarget>(state, resource)
-        .then(|| document::removal::<ScalableTarget>(state, resource));
-    policies.chain(actions).chain(target).collect()
+    policy::delete_all(api, &resource).await?;
+    scheduled_action::delete_all(api, &resource).await?;
+    let deleted = document::change(api, &resource, |_, known: Option<ScalableTarget>| {
+        known.ok_or_else(|| missing(&resource))?;
+        Ok(None)
+    });
+    deleted.await.map(|_| Nothing {})
 }

@@ -56,50 +56,6 @@ async fn aws_clients_do_not_see_extensions_and_cannot_lose_them() {
 }
 
 #[tokio::test]
-async fn a_deleted_service_loses_its_auto_scaling() {
-    let server = Server::start().await;
-    server.ok("ecs:RegisterTaskDefinition", definition()).await;
-    for name in ["web", "web-2"] {
-        let service = json!({"serviceName": name, "taskDefinition": "web", "desiredCount": 1});
-        server.ok("ecs:CreateService", service).await;
-        let policy = json!({"PolicyName": "cpu", "PolicyType": "TargetTrackingScaling", "TargetTrackingScalingPolicyConfiguration": {
-            "TargetValue": 50, "PredefinedMetricSpecification": {"PredefinedMetricType": "ECSServiceAverageCPUUtilization"},
-        }});
-        let night = json!({"ScheduledActionName": "night", "Schedule": "cron(0 1 * * ? *)", "ScalableTargetAction": {"MaxCapacity": 1}});
-        for (action, mut input) in [
-            (
-                "application-autoscaling:RegisterScalableTarget",
-                json!({"MinCapacity": 1, "MaxCapacity": 2}),
-            ),
-            ("application-autoscaling:PutScalingPolicy", policy),
-            ("application-autoscaling:PutScheduledAction", night),
-        ] {
-            input["ServiceNamespace"] = "ecs".into();
-            input["ScalableDimension"] = "ecs:service:DesiredCount".into();
-            input["ResourceId"] = format!("service/default/{name}").into();
-            server.ok(action, input).await;
-        }
-    }
-
-    let deletion = json!({"service": "web", "force": true});
-    server.ok("ecs:DeleteService", deletion).await;
-
-    for list in ["ScalableTargets", "ScalingPolicies", "ScheduledActions"] {
-        let action = format!("application-autoscaling:Describe{list}");
-        let response = server.ok(&action, json!({"ServiceNamespace": "ecs"})).await;
-        assert_eq!(response[list][0]["ResourceId"], "service/default/web-2");
-        assert!(response[list][1].is_null(), "{response}");
-    }
-    let alarms = server.ok("cloudwatch:DescribeAlarms", json!({})).await;
-    let alarms = alarms.to_string();
-    assert!(
-        alarms.contains("service/default/web-2-AlarmHigh"),
-        "{alarms}"
-    );
-    assert!(!alarms.contains("service/default/web-Alarm"), "{alarms}");
-}
-
-#[tokio::test]
 async fn a_dry_run_of_new_scaling_limits_does_not_scale() {
     let server = Server::start().await;
     let limits = |max: u32| json!({"ServiceNamespace": "ecs", "ScalableDimension": "ecs:service:DesiredCount", "ResourceId": "service/default/web", "MinCapacity": 1, "MaxCapacity": max});

@@ -186,3 +186,14 @@ pub(super) async fn delete(
     });
     deleted.await.map(|_| Nothing {})
 }
+
+/// Deletes all policies of a target.
+pub(super) async fn delete_all(api: &Api, resource: &str) -> Result<(), ApiError> {
+    for policy in document::readable::<ScalingPolicy>(&*api.read().await?) {
+        if policy.resource == resource {
+            let key = key(resource, &policy.name);
+            document::change::<ScalingPolicy>(api, &key, |_, _| Ok(None)).await?;
+        }
+    }
+    Ok(())
+}

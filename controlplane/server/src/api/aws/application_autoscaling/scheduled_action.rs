@@ -161,3 +161,14 @@ pub(super) async fn delete(
     document::delete::<ScheduledAction>(api, &key, "ObjectNotFoundException", &text).await?;
     Ok(Nothing {})
 }
+
+/// Deletes all actions of a target.
+pub(super) async fn delete_all(api: &Api, resource: &str) -> Result<(), ApiError> {
+    for action in document::readable::<ScheduledAction>(&*api.read().await?) {
+        if action.resource == resource {
+            let key = key(resource, &action.name);
+            document::change::<ScheduledAction>(api, &key, |_, _| Ok(None)).await?;
+        }
+    }
+    Ok(())
+}

@@ -13,7 +13,6 @@ use roadstead_proto::ecs::{
 };
 
 use super::hook_url;
-use crate::api::aws::application_autoscaling;
 use crate::api::page::{PaginationParams, last_name, sorted_page};
 use crate::api::{Api, missing};
 use crate::convert::service::{self as convert, discovery, settings};
@@ -258,17 +257,13 @@ pub(super) async fn delete(
             "Service {id} is an Express service. Delete it with DeleteExpressGatewayService or `ctl down --project {project}`."
         )).into());
     }
-    // Otherwise the next service of this name would inherit the auto scaling.
-    let decide = |state: &ClusterState| {
-        let mut commands = application_autoscaling::removal(state, &format!("service/{id}"));
-        commands.push(Command::DeleteService {
+    let state = api
+        .write(Command::DeleteService {
             id: id.clone(),
             force,
             at: clock::now(),
-        });
-        Ok(Command::Atomic(commands))
-    };
-    let state = api.change(decide).await?;
+        })
+        .await?;
     Ok(DeleteServiceResponse {
         service: found(api, &state, &id).await,
     })
