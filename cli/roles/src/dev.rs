@@ -92,7 +92,8 @@ struct Settings {
 struct Plan {
     data_dir: PathBuf,
     endpoint: Endpoint,
-
+    /// The account, if the user has chosen one.
+    account: Option<String>,
     server: roadstead_server::Config,
     agent_settings: agent::Settings,
     agent: roadstead_agent::Config,
@@ -160,7 +161,8 @@ fn resolve(settings: Settings) -> Result<Plan, ConfigError> {
         ..agent::Settings::default()
     };
     let mut server = roadstead_server::Config::new(1, data_dir.join("server"), socket(&data_dir));
-    server.account = settings.account.twelve_digits()?;
+    let account = settings.account.twelve_digits()?;
+    server.account.clone_from(&account);
     server.aws = Some(aws_address());
     // curl and browsers resolve `*.localhost` to this machine.
     server.load_balancer_domain = Some("localhost".to_owned());
@@ -168,6 +170,7 @@ fn resolve(settings: Settings) -> Result<Plan, ConfigError> {
     agent.aws = real_aws(roadstead_aws::Settings::from_environment(None));
     server.aws_client = roadstead_aws::Client::new(agent.aws.clone());
     Ok(Plan {
+        account,
         server,
         agent,
         lb: roadstead_lb::Config {
@@ -218,6 +221,7 @@ async fn live(roles: Roles, plan: Plan, stop: CancellationToken) -> Result<(), E
     let Plan {
         data_dir,
         endpoint,
+        account,
         server,
         agent,
         lb,
@@ -251,7 +255,8 @@ async fn live(roles: Roles, plan: Plan, stop: CancellationToken) -> Result<(), E
         ended.map_err(anyhow::Error::from)
     })?;
     ready::leader(&connection).await?;
-    ready::cluster(&connection, CLUSTER).await?;
+    let cluster_arn = ready::cluster(&connection, CLUSTER).await?;
+    check_account(account.as_deref(), &cluster_arn)?;
 
     for (role, id, directory) in maintained {
         Maintenance::new(role, id, directory, control_plane.clone(), None).begin(&stop);
@@ -282,6 +287,16 @@ async fn live(roles: Roles, plan: Plan, stop: CancellationToken) -> Result<(), E
     ))?;
     stop.cancelled().await;
     Ok(())
+}
+
+/// An existing data directory keeps the account of its first start.
+fn check_account(requested: Option<&str>, cluster_arn: &str) -> Result<(), Error> {
+    match requested.zip(cluster_arn.split(':').nth(4)) {
+        Some((requested, stored)) if requested != stored => Err(Error::InvalidInput(format!(
+            "--account: this control plane has the account {stored}, which cannot be changed; to delete its data and start again, run `ctl dev down`"
+        ))),
+        _ => Ok(()),
+    }
 }
 
 /// Returns the startup banner, with suggested next commands.
@@ -345,11 +360,16 @@ mod tests {
     }
 
     #[test]
-    fn an_account_reaches_the_server() {
+    fn an_account_reaches_the_server_and_cannot_change_later() {
         let mut settings = settings("/data");
         settings.account.account = Some("123456789012".into());
-        let server = resolve(settings).unwrap().server;
-        assert_eq!(server.account.as_deref(), Some("123456789012"));
+        assert_eq!(resolve(settings).unwrap().server.account.unwrap(), "123456789012");
+
+        let arn = "arn:aws:ecs:us-east-1:123456789012:cluster/default";
+        assert!(check_account(None, arn).is_ok());
+        assert!(check_account(Some("123456789012"), arn).is_ok());
+        let error = check_account(Some("000000000000"), arn).unwrap_err();
+        assert!(error.to_string().contains("ctl dev down"), "{error}");
     }
 
     #[test]

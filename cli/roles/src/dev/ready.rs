@@ -27,21 +27,21 @@ pub(super) async fn leader(connection: &Connection) -> Result<(), Error> {
     .await
 }
 
-/// Creates a cluster unless it already exists (as in ECS, creation is idempotent by name).
+/// Creates a cluster unless it already exists (as in ECS, creation is idempotent by name), and returns its ARN.
 ///
 /// # Errors
 /// Fails if the control plane rejects the request or does not respond.
-pub(super) async fn cluster(connection: &Connection, name: &str) -> Result<(), Error> {
+pub(super) async fn cluster(connection: &Connection, name: &str) -> Result<String, Error> {
     let request = CreateClusterRequest {
         cluster_name: Some(name.to_owned()),
         ..Default::default()
     };
-    // The server may be exiting because of a setting. Retry, so that its error is the one that the user sees.
-    until("the server", async || {
-        connection.call(ecs_rpc::CreateCluster, &request).await?;
-        Ok(true)
-    })
-    .await
+    let response = connection.call(ecs_rpc::CreateCluster, &request).await?;
+    Ok(response
+        .cluster
+        .unwrap_or_default()
+        .cluster_arn()
+        .to_owned())
 }
 
 /// Waits until this host's agent is connected.
