@@ -104,5 +104,7 @@ export async function submitRelease(request, shown) {
 
   const resources = shown.changes?.filter(({ action }) => action === "delete").map(({ kind, name }) => ({ kind, name }));
   const force = Boolean(shown.concerns?.length);
-  return call("SubmitRelease", { ...request, confirmed: { resources }, force, clientToken: crypto.randomUUID() });
+  // `crypto.randomUUID` is missing on plain HTTP, such as through an SSH tunnel on another host.
+  const clientToken = crypto.getRandomValues(new Uint32Array(4)).join("-");
+  return call("SubmitRelease", { ...request, confirmed: { resources }, force, clientToken });
 }
