@@ -363,7 +363,10 @@ mod tests {
     fn an_account_reaches_the_server_and_cannot_change_later() {
         let mut settings = settings("/data");
         settings.account.account = Some("123456789012".into());
-        assert_eq!(resolve(settings).unwrap().server.account.unwrap(), "123456789012");
+        assert_eq!(
+            resolve(settings).unwrap().server.account.unwrap(),
+            "123456789012"
+        );
 
         let arn = "arn:aws:ecs:us-east-1:123456789012:cluster/default";
         assert!(check_account(None, arn).is_ok());

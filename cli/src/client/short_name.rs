@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::IsTerminal as _;
 
+use roadstead_base::confirm;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 
@@ -38,15 +39,17 @@ pub(crate) async fn expand(
     for name in typed {
         let full = if is_volume {
             project.volume_name(&name).await?
+        } else if !is_explicit && matches!(command, Command::Service(_) | Command::Schedule(_)) {
+            // These commands take no replica, so `web-2` is a service of its own.
+            project.workload(&name).and_then(|own| own.name.clone())
         } else {
             project.workload_name(&name)
         };
         match full {
             Some(full) if full == name => {}
-            Some(full) if !is_explicit && destroys_unattended(command) => {
-                return Err(Error::InvalidInput(format!(
-                    "in this folder, {name} means {full}; without a terminal, this command needs the full name"
-                )));
+            Some(full) if !is_explicit && destroys(command) => {
+                confirm_meaning(command, &project, &name, &full)?;
+                names.insert(name, full);
             }
             Some(full) => names.extend([(name, full)]),
             // With a flag, a name must never reach a resource of another project.
@@ -74,15 +77,43 @@ pub(crate) async fn expand(
     )
 }
 
-/// A script that means to delete or overwrite a `web` of its own must not reach the project's.
-fn destroys_unattended(command: &Command) -> bool {
-    let destroys = matches!(
+fn destroys(command: &Command) -> bool {
+    matches!(
         command,
         Command::Service(service::Command::Delete { .. })
             | Command::Schedule(schedule::Command::Delete(_))
             | Command::Volume(volume::Command::Delete { .. } | volume::Command::Restore(_))
-    );
-    destroys && !std::io::stdin().is_terminal()
+    )
+}
+
+/// A user who means to delete or overwrite a `web` of their own must not reach the project's.
+fn confirm_meaning(
+    command: &Command,
+    project: &Project,
+    name: &str,
+    full: &str,
+) -> Result<(), Error> {
+    let cluster = project
+        .target
+        .connection
+        .cluster
+        .as_deref()
+        .unwrap_or("default");
+    // A restore from an archive has no confirmation of its own that would show the full name.
+    let is_confirmed = match command {
+        Command::Volume(volume::Command::Restore(_)) => {
+            confirm::prompt(&format!(
+                "Restore {full}, which {name} means in this folder?"
+            ))? == Some(true)
+        }
+        _ => std::io::stdin().is_terminal(),
+    };
+    if is_confirmed {
+        return Ok(());
+    }
+    Err(Error::InvalidInput(format!(
+        "in this folder, {name} means {full}; without a confirmation, this command needs the full name: `{full} --cluster {cluster}`"
+    )))
 }
 
 fn is_task_id(name: &str) -> bool {

@@ -76,17 +76,23 @@ impl Project {
 
         let full = format!("{prefix}{}", typed.replace('.', "-"));
         let listed = volume::list(connection).await?;
-        let deleted = listed.deleted_volumes.iter().map(|volume| &volume.name);
-        let mut names = listed
-            .volumes
-            .iter()
-            .map(|volume| &volume.name)
-            .chain(deleted);
-        if names.any(|name| name.as_ref() == Some(&full)) {
+        let exists = |name: &str| {
+            listed.volumes.iter().any(|volume| volume.name() == name)
+                || listed
+                    .deleted_volumes
+                    .iter()
+                    .any(|volume| volume.name() == name)
+        };
+        // The project may mount a volume by that very name, beside an unused one with the prefix.
+        if exists(typed) && self.mounts(typed).await? {
+            return Ok(Some(typed.to_owned()));
+        }
+        if exists(&full) {
             return Ok(Some(full));
         }
 
-        let Some(workload) = self.workload(typed) else {
+        // A volume's own name wins over that of a service.
+        let Some(workload) = self.workload(typed).filter(|_| !exists(typed)) else {
             return Ok(None);
         };
         let described = task_definition::describe(connection, workload.task_definition()).await?;
@@ -96,6 +102,19 @@ impl Project {
             [only] => only.name.clone(),
             _ => None,
         })
+    }
+
+    async fn mounts(&self, volume: &str) -> Result<bool, Error> {
+        for workload in &self.workloads {
+            let described =
+                task_definition::describe(&self.target.connection, workload.task_definition())
+                    .await?;
+            let mounted = described.task_definition.unwrap_or_default().volumes;
+            if mounted.iter().any(|own| own.name() == volume) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     pub(crate) async fn no_such_workload(&self, typed: &str) -> Error {
