@@ -90,7 +90,8 @@ impl From<Status> for ContainerdError {
 
 /// Returns whether the client-side deadline expired, which tonic reports as `Cancelled`.
 fn is_own_deadline(status: &Status) -> bool {
-    successors(status.source(), |&error| error.source()).any(|error| error.is::<TimeoutExpired>())
+    successors(status.source(), |&error| error.source())
+        .any(<dyn std::error::Error>::is::<TimeoutExpired>)
 }
 
 /// Unwraps a gRPC response.
