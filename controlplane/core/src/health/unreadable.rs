@@ -12,119 +12,99 @@ use imbl::ordmap::DiffItem;
 use super::{Health, Kind, Row};
 use crate::ClusterState;
 use crate::advice::Step;
-use crate::state::document::{
-    Document, DocumentId, DocumentKind, account_setting, acme, alarm, backup_schedule,
-    capacity_provider, cloud_map, code_deploy, compute, console_session, drill, ec2_join,
-    event_rule, file_system, host_group, host_patch, identity_provider, kms, login_provider, logs,
-    managed_policy, monitoring, notification, project, repository, role_failure, scalable_target,
-    scaling_policy, scheduled_action, security_group, sns, stack, user, vpc, waf, zone,
-};
+use crate::state::document::{DocumentId, DocumentKind};
 
-const UNAVAILABLE: &str = "Requests for it fail, and lists omit it.";
-const SCALING: &str = "It does not scale its service.";
-const HOSTS: &str = "Its capacity provider neither adds nor removes hosts.";
-const LOGIN: &str = "Logins through this provider fail.";
-const CERTIFICATES: &str = "The certificates that depend on it are not issued or renewed.";
-const STACK: &str = "Its stack cannot be updated or deleted.";
-const MESSAGES: &str = "Its messages are not delivered.";
-
-/// The matches fail to compile when a kind is added without a line in the table.
-macro_rules! kinds {
-    ($($kind:ident: $type:ty => $effect:expr,)+) => {
-        fn is_readable(kind: DocumentKind, text: &str) -> bool {
-            match kind {
-                $(DocumentKind::$kind => parses::<$type>(text),)+
-            }
+fn effect(kind: DocumentKind) -> &'static str {
+    match kind {
+        DocumentKind::SecurityGroup => "The group allows no traffic.",
+        DocumentKind::Repository => "Its images cannot be pushed, and new tasks cannot use them.",
+        DocumentKind::ScalableTarget
+        | DocumentKind::ScalingPolicy
+        | DocumentKind::ScheduledAction => "It does not scale its service.",
+        DocumentKind::MetricAlarm => "The alarm is not evaluated.",
+        DocumentKind::User => "The user has no access.",
+        DocumentKind::ManagedPolicy => {
+            "The users and roles that have this policy are denied access."
         }
-
-        fn effect(kind: DocumentKind) -> &'static str {
-            match kind {
-                $(DocumentKind::$kind => $effect,)+
-            }
+        DocumentKind::IdentityProvider | DocumentKind::LoginProvider => {
+            "Logins through this provider fail."
         }
-    };
-}
-
-kinds! {
-    SecurityGroup: security_group::SecurityGroup => "The group allows no traffic.",
-    Repository: repository::Repository => "Its images cannot be pushed, and new tasks cannot use them.",
-    ScalableTarget: scalable_target::ScalableTarget => SCALING,
-    ScalingPolicy: scaling_policy::ScalingPolicy => SCALING,
-    MetricAlarm: alarm::Alarm => "The alarm is not evaluated.",
-    User: user::User => "The user has no access.",
-    ManagedPolicy: managed_policy::ManagedPolicy => "The users and roles that have this policy are denied access.",
-    IdentityProvider: identity_provider::Provider => LOGIN,
-    CapacityProvider: capacity_provider::CapacityProvider => HOSTS,
-    AccountSetting: account_setting::Setting => UNAVAILABLE,
-    ScheduledAction: scheduled_action::ScheduledAction => SCALING,
-    CloudMap: cloud_map::Resource => UNAVAILABLE,
-    AcmeAccount: acme::Account => CERTIFICATES,
-    CertificateOrder: acme::Order => CERTIFICATES,
-    HostedZone: zone::Zone => "Its DNS records are not served.",
-    ConsoleSession: console_session::ConsoleSession => "The session is not accepted.",
-    LoginProvider: login_provider::Provider => LOGIN,
-    BackupSchedule: backup_schedule::Schedule => "No scheduled backups are made.",
-    DrillReceipt: drill::Receipt => UNAVAILABLE,
-    Vpc: vpc::Vpc => UNAVAILABLE,
-    Subnet: vpc::Subnet => "All traffic of the tasks and load balancers in this subnet is blocked.",
-    RouteTable: vpc::RouteTable => UNAVAILABLE,
-    NetworkAcl: vpc::NetworkAcl => "All traffic of the tasks and load balancers in its subnets is blocked.",
-    InternetGateway: vpc::InternetGateway => UNAVAILABLE,
-    EgressOnlyGateway: vpc::EgressOnlyGateway => UNAVAILABLE,
-    NatGateway: vpc::NatGateway => UNAVAILABLE,
-    ElasticIp: vpc::ElasticIp => UNAVAILABLE,
-    VpcEndpoint: vpc::VpcEndpoint => UNAVAILABLE,
-    KeyPair: compute::KeyPair => UNAVAILABLE,
-    LaunchTemplate: compute::LaunchTemplate => UNAVAILABLE,
-    LaunchConfiguration: compute::LaunchConfiguration => UNAVAILABLE,
-    AutoScalingGroup: compute::AutoScalingGroup => UNAVAILABLE,
-    InstanceProfile: compute::InstanceProfile => UNAVAILABLE,
-    LogStream: monitoring::LogStream => UNAVAILABLE,
-    Dashboard: monitoring::Dashboard => UNAVAILABLE,
-    ExecLogging: monitoring::ExecLogging => UNAVAILABLE,
-    CodeDeployApplication: code_deploy::CodeDeployApplication => UNAVAILABLE,
-    DeploymentGroup: code_deploy::DeploymentGroup => UNAVAILABLE,
-    IpSet: waf::IpSet => "The web ACLs that use it block all requests.",
-    WebAcl: waf::WebAcl => "Its load balancers block all requests.",
-    FlowLog: vpc::FlowLog => UNAVAILABLE,
-    HostGroup: host_group::HostGroup => HOSTS,
-    KmsKey: kms::KmsKey => "Its secrets and parameters cannot be decrypted. Deleting the key loses them permanently.",
-    KmsAlias: kms::KmsAlias => "Requests that name the alias fail.",
-    PrivateAuthority: acme::PrivateAuthority => CERTIFICATES,
-    Ec2Join: ec2_join::Ec2Join => "The instance cannot join again.",
-    RoleFailure: role_failure::RoleFailure => UNAVAILABLE,
-    MetricFilter: logs::MetricFilter => UNAVAILABLE,
-    LogArchive: logs::LogArchive => "Logs are not archived.",
-    LogDestination: logs::LogDestination => "Logs are not forwarded to it.",
-    NotificationChannel: notification::Channel => MESSAGES,
-    Silence: notification::Silence => UNAVAILABLE,
-    Incident: notification::Incident => UNAVAILABLE,
-    Topic: sns::Topic => MESSAGES,
-    TopicMessage: sns::TopicMessage => UNAVAILABLE,
-    EventRule: event_rule::EventRule => "The rule sends no events.",
-    EventSchedule: event_rule::EventSchedule => UNAVAILABLE,
-    ScheduleGroup: event_rule::ScheduleGroup => UNAVAILABLE,
-    QueryDefinition: logs::QueryDefinition => UNAVAILABLE,
-    LogPolicy: logs::LogPolicy => UNAVAILABLE,
-    Project: project::Project => "The project cannot be changed, and does not expire.",
-    FileSystem: file_system::FileSystem => "No task can mount it.",
-    HostPatch: host_patch::HostPatch => "No further host is patched.",
-    PeeringConnection: vpc::PeeringConnection => "Its VPCs cannot reach each other.",
-    PrefixList: vpc::PrefixList => "The security group rules that name it allow no traffic.",
-    DhcpOptions: vpc::DhcpOptions => UNAVAILABLE,
-    SubscriptionFilter: logs::SubscriptionFilter => UNAVAILABLE,
-    Stack: stack::Stack => STACK,
-    StackDefinition: stack::StoredDefinition => STACK,
-    StackResource: stack::StackResource => STACK,
-    StackEvent: stack::StackEvent => UNAVAILABLE,
-    ChangeSet: stack::ChangeSet => UNAVAILABLE,
-    StackBinding: stack::Binding => UNAVAILABLE,
-    StagingBucket: stack::StagingBucket => UNAVAILABLE,
-    StagedFile: stack::StagedFile => UNAVAILABLE,
-}
-
-fn parses<T: Document>(text: &str) -> bool {
-    serde_json::from_str::<T>(text).is_ok()
+        DocumentKind::CapacityProvider | DocumentKind::HostGroup => {
+            "Its capacity provider neither adds nor removes hosts."
+        }
+        DocumentKind::AcmeAccount
+        | DocumentKind::CertificateOrder
+        | DocumentKind::PrivateAuthority => {
+            "The certificates that depend on it are not issued or renewed."
+        }
+        DocumentKind::HostedZone => "Its DNS records are not served.",
+        DocumentKind::ConsoleSession => "The session is not accepted.",
+        DocumentKind::BackupSchedule => "No scheduled backups are made.",
+        DocumentKind::Subnet => {
+            "All traffic of the tasks and load balancers in this subnet is blocked."
+        }
+        DocumentKind::NetworkAcl => {
+            "All traffic of the tasks and load balancers in its subnets is blocked."
+        }
+        DocumentKind::IpSet => "The web ACLs that use it block all requests.",
+        DocumentKind::WebAcl => "Its load balancers block all requests.",
+        DocumentKind::KmsKey => {
+            "Its secrets and parameters cannot be decrypted. Deleting the key loses them permanently."
+        }
+        DocumentKind::KmsAlias => "Requests that name the alias fail.",
+        DocumentKind::Ec2Join => "The instance cannot join again.",
+        DocumentKind::LogArchive => "Logs are not archived.",
+        DocumentKind::LogDestination => "Logs are not forwarded to it.",
+        DocumentKind::NotificationChannel | DocumentKind::Topic => {
+            "Its messages are not delivered."
+        }
+        DocumentKind::EventRule => "The rule sends no events.",
+        DocumentKind::Project => "The project cannot be changed, and does not expire.",
+        DocumentKind::FileSystem => "No task can mount it.",
+        DocumentKind::HostPatch => "No further host is patched.",
+        DocumentKind::PeeringConnection => "Its VPCs cannot reach each other.",
+        DocumentKind::PrefixList => "The security group rules that name it allow no traffic.",
+        DocumentKind::Stack | DocumentKind::StackDefinition | DocumentKind::StackResource => {
+            "Its stack cannot be updated or deleted."
+        }
+        DocumentKind::AccountSetting
+        | DocumentKind::CloudMap
+        | DocumentKind::DrillReceipt
+        | DocumentKind::Vpc
+        | DocumentKind::RouteTable
+        | DocumentKind::InternetGateway
+        | DocumentKind::EgressOnlyGateway
+        | DocumentKind::NatGateway
+        | DocumentKind::ElasticIp
+        | DocumentKind::VpcEndpoint
+        | DocumentKind::KeyPair
+        | DocumentKind::LaunchTemplate
+        | DocumentKind::LaunchConfiguration
+        | DocumentKind::AutoScalingGroup
+        | DocumentKind::InstanceProfile
+        | DocumentKind::LogStream
+        | DocumentKind::Dashboard
+        | DocumentKind::ExecLogging
+        | DocumentKind::CodeDeployApplication
+        | DocumentKind::DeploymentGroup
+        | DocumentKind::FlowLog
+        | DocumentKind::RoleFailure
+        | DocumentKind::MetricFilter
+        | DocumentKind::Silence
+        | DocumentKind::Incident
+        | DocumentKind::TopicMessage
+        | DocumentKind::EventSchedule
+        | DocumentKind::ScheduleGroup
+        | DocumentKind::QueryDefinition
+        | DocumentKind::LogPolicy
+        | DocumentKind::DhcpOptions
+        | DocumentKind::SubscriptionFilter
+        | DocumentKind::StackEvent
+        | DocumentKind::ChangeSet
+        | DocumentKind::StackBinding
+        | DocumentKind::StagingBucket
+        | DocumentKind::StagedFile => "Requests for it fail, and lists omit it.",
+    }
 }
 
 /// Remembers the documents that it has checked, so that each text is parsed only once.
@@ -142,7 +122,7 @@ impl Scanner {
                 DiffItem::Add(id, text)
                 | DiffItem::Update {
                     new: (id, text), ..
-                } if !is_readable(id.kind, text) => self.unreadable.insert(id.clone()),
+                } if !id.kind.can_parse(text) => self.unreadable.insert(id.clone()),
                 DiffItem::Add(id, _)
                 | DiffItem::Update { new: (id, _), .. }
                 | DiffItem::Remove(id, _) => self.unreadable.remove(id),

@@ -2,8 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind};
-
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Setting {
@@ -11,8 +9,4 @@ pub struct Setting {
     pub value: String,
     pub principal_arn: String,
     pub r#type: String,
-}
-
-impl Document for Setting {
-    const KIND: DocumentKind = DocumentKind::AccountSetting;
 }

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind};
 use crate::advice::NO_ACME_ACCOUNT;
 use crate::id::CertificateId;
 use crate::state::sealed::Sealed;
@@ -25,10 +24,6 @@ pub struct Account {
     pub ca_bundle: Option<String>,
     pub url: String,
     pub key: Sealed,
-}
-
-impl Document for Account {
-    const KIND: DocumentKind = DocumentKind::AcmeAccount;
 }
 
 impl Account {
@@ -79,14 +74,6 @@ pub struct PrivateAuthority {
 
 impl PrivateAuthority {
     pub const NAME: &str = "private-authority";
-}
-
-impl Document for PrivateAuthority {
-    const KIND: DocumentKind = DocumentKind::PrivateAuthority;
-}
-
-impl Document for Order {
-    const KIND: DocumentKind = DocumentKind::CertificateOrder;
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind, Tag};
+use super::Tag;
 use crate::{ClusterState, Timestamp};
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -106,10 +106,6 @@ pub struct Alarm {
     pub definition: PutMetricAlarmRequest,
     pub changed_at: Timestamp,
     pub tags: Vec<(String, String)>,
-}
-
-impl Document for Alarm {
-    const KIND: DocumentKind = DocumentKind::MetricAlarm;
 }
 
 pub fn arn(state: &ClusterState, name: &str) -> String {

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind};
 use crate::Timestamp;
 use crate::state::sealed::Sealed;
 
@@ -47,10 +46,6 @@ pub enum Destination {
 pub enum ScheduleKey {
     Recipient(String),
     Passphrase(Sealed),
-}
-
-impl Document for Schedule {
-    const KIND: DocumentKind = DocumentKind::BackupSchedule;
 }
 
 impl Schedule {

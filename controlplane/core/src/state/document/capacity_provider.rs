@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind};
 use crate::Rejection;
 use crate::id::ClusterName;
 
@@ -119,8 +118,4 @@ pub struct CapacityProvider {
     /// ECS's `managedInstancesProvider`, which is only stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub managed_instances: Option<serde_json::Value>,
-}
-
-impl Document for CapacityProvider {
-    const KIND: DocumentKind = DocumentKind::CapacityProvider;
 }

@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind};
 use crate::{ClusterState, Rejection, Timestamp};
 
 /// A namespace or a service.
@@ -23,10 +22,6 @@ pub enum Kind {
     HttpNamespace,
     DnsNamespace,
     Service(Settings),
-}
-
-impl Document for Resource {
-    const KIND: DocumentKind = DocumentKind::CloudMap;
 }
 
 impl Resource {

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::TagPairs;
 use super::compute::Settings;
-use super::{Document, DocumentKind, TagPairs};
 use crate::id::{ServiceId, TargetGroupName};
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -11,10 +11,6 @@ use crate::id::{ServiceId, TargetGroupName};
 pub struct CodeDeployApplication {
     pub name: String,
     pub tags: TagPairs,
-}
-
-impl Document for CodeDeployApplication {
-    const KIND: DocumentKind = DocumentKind::CodeDeployApplication;
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -25,10 +21,6 @@ pub struct DeploymentGroup {
     /// The fields of `CreateDeploymentGroup`.
     pub settings: Settings,
     pub tags: TagPairs,
-}
-
-impl Document for DeploymentGroup {
-    const KIND: DocumentKind = DocumentKind::DeploymentGroup;
 }
 
 impl DeploymentGroup {

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::{Document, DocumentKind, TagPairs};
+use super::TagPairs;
 use crate::Timestamp;
 use crate::id::RoleName;
 
@@ -22,10 +22,6 @@ pub struct KeyPair {
     pub created_at: Timestamp,
 }
 
-impl Document for KeyPair {
-    const KIND: DocumentKind = DocumentKind::KeyPair;
-}
-
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LaunchTemplate {
@@ -36,10 +32,6 @@ pub struct LaunchTemplate {
     /// Oldest first.
     pub versions: Vec<TemplateVersion>,
     pub created_at: Timestamp,
-}
-
-impl Document for LaunchTemplate {
-    const KIND: DocumentKind = DocumentKind::LaunchTemplate;
 }
 
 impl LaunchTemplate {
@@ -68,10 +60,6 @@ pub struct LaunchConfiguration {
     pub created_at: Timestamp,
 }
 
-impl Document for LaunchConfiguration {
-    const KIND: DocumentKind = DocumentKind::LaunchConfiguration;
-}
-
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AutoScalingGroup {
@@ -82,10 +70,6 @@ pub struct AutoScalingGroup {
     pub tags: Vec<GroupTag>,
     pub settings: Settings,
     pub created_at: Timestamp,
-}
-
-impl Document for AutoScalingGroup {
-    const KIND: DocumentKind = DocumentKind::AutoScalingGroup;
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -104,8 +88,4 @@ pub struct InstanceProfile {
     pub role: Option<RoleName>,
     pub tags: TagPairs,
     pub created_at: Timestamp,
-}
-
-impl Document for InstanceProfile {
-    const KIND: DocumentKind = DocumentKind::InstanceProfile;
 }

@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind};
 use crate::Timestamp;
 use crate::id::AccessKeyId;
 use crate::state::principal::Principal;
@@ -22,8 +21,4 @@ pub struct ConsoleSession {
     pub user_id: Option<String>,
     /// The access key that started the session. The session is valid only as long as the key is.
     pub access_key: Option<AccessKeyId>,
-}
-
-impl Document for ConsoleSession {
-    const KIND: DocumentKind = DocumentKind::ConsoleSession;
 }

@@ -2,8 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind};
-
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Receipt {
     pub fault: String,
@@ -14,8 +12,4 @@ pub struct Receipt {
     pub failed_requests: Option<u64>,
     /// `None` if the cluster survived the fault.
     pub trouble: Option<String>,
-}
-
-impl Document for Receipt {
-    const KIND: DocumentKind = DocumentKind::DrillReceipt;
 }

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind};
 use crate::id::ContainerInstanceId;
 use crate::{ClusterState, Timestamp};
 
@@ -19,10 +18,6 @@ pub struct Ec2Join {
     pub instance_id: String,
     pub container_instance: ContainerInstanceId,
     pub joined_at: Timestamp,
-}
-
-impl Document for Ec2Join {
-    const KIND: DocumentKind = DocumentKind::Ec2Join;
 }
 
 impl Ec2Join {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Document, DocumentKind, TagPairs};
+use super::TagPairs;
 use crate::Timestamp;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -23,10 +23,6 @@ pub struct EventRule {
     /// For each target with delayed events, the version of the state after which the oldest of them occurred.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub backlog: BTreeMap<String, u64>,
-}
-
-impl Document for EventRule {
-    const KIND: DocumentKind = DocumentKind::EventRule;
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -83,17 +79,9 @@ pub struct EventSchedule {
     pub changed_at: Timestamp,
 }
 
-impl Document for EventSchedule {
-    const KIND: DocumentKind = DocumentKind::EventSchedule;
-}
-
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct ScheduleGroup {
     pub name: String,
     pub tags: TagPairs,
     pub created_at: Timestamp,
-}
-
-impl Document for ScheduleGroup {
-    const KIND: DocumentKind = DocumentKind::ScheduleGroup;
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ipnet::Ipv4Net;
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind, TagPairs};
+use super::{Document, TagPairs};
 use crate::{ClusterState, Timestamp};
 
 /// The tag that maps a new file system to an existing NFS export.
@@ -33,10 +33,6 @@ pub struct FileSystem {
     pub zone: Option<String>,
     pub lifecycle: Vec<BTreeMap<String, String>>,
     pub allows_overwrite: bool,
-}
-
-impl Document for FileSystem {
-    const KIND: DocumentKind = DocumentKind::FileSystem;
 }
 
 /// The location of the files. It never changes.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind};
+use super::Document;
 use crate::id::{ClusterName, ContainerInstanceId};
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::{ClusterState, Timestamp};
@@ -73,10 +73,6 @@ pub struct GroupEvent {
     pub host: String,
     pub instance: Option<ContainerInstanceId>,
     pub message: String,
-}
-
-impl Document for HostGroup {
-    const KIND: DocumentKind = DocumentKind::HostGroup;
 }
 
 impl HostGroup {

@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind};
 use crate::id::{ContainerInstanceId, ServiceId};
 use crate::{ClusterState, Timestamp};
 
@@ -53,10 +52,6 @@ impl Phase {
             Self::Recovering => "waiting for its services",
         }
     }
-}
-
-impl Document for HostPatch {
-    const KIND: DocumentKind = DocumentKind::HostPatch;
 }
 
 impl HostPatch {

@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind};
 use crate::Timestamp;
 
 /// A stored issuer, keyed by its URL without `https://`.
@@ -14,8 +13,4 @@ pub struct Provider {
     pub thumbprints: Vec<String>,
     pub created_at: Timestamp,
     pub tags: Vec<(String, String)>,
-}
-
-impl Document for Provider {
-    const KIND: DocumentKind = DocumentKind::IdentityProvider;
 }

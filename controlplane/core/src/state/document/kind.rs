@@ -2,87 +2,110 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::Document;
 use crate::state::ClusterState;
 
-/// The type of object that a document stores.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum DocumentKind {
-    SecurityGroup,
-    Repository,
-    ScalableTarget,
-    ScalingPolicy,
-    MetricAlarm,
-    User,
-    ManagedPolicy,
-    IdentityProvider,
-    CapacityProvider,
-    AccountSetting,
-    ScheduledAction,
+/// Declares each kind together with the type that its documents have.
+macro_rules! kinds {
+    ($($(#[$doc:meta])* $kind:ident: $module:ident::$type:ident,)+) => {
+        /// The type of object that a document stores.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        pub enum DocumentKind {
+            $($(#[$doc])* $kind,)+
+        }
+
+        $(impl Document for super::$module::$type {
+            const KIND: DocumentKind = DocumentKind::$kind;
+        })+
+
+        impl DocumentKind {
+            /// Returns whether this version can parse `text` as a document of this kind.
+            pub(crate) fn can_parse(self, text: &str) -> bool {
+                match self {
+                    $(Self::$kind => serde_json::from_str::<super::$module::$type>(text).is_ok(),)+
+                }
+            }
+        }
+    };
+}
+
+kinds! {
+    SecurityGroup: security_group::SecurityGroup,
+    Repository: repository::Repository,
+    ScalableTarget: scalable_target::ScalableTarget,
+    ScalingPolicy: scaling_policy::ScalingPolicy,
+    MetricAlarm: alarm::Alarm,
+    User: user::User,
+    ManagedPolicy: managed_policy::ManagedPolicy,
+    IdentityProvider: identity_provider::Provider,
+    CapacityProvider: capacity_provider::CapacityProvider,
+    AccountSetting: account_setting::Setting,
+    ScheduledAction: scheduled_action::ScheduledAction,
     /// A Cloud Map namespace or service.
-    CloudMap,
-    AcmeAccount,
-    CertificateOrder,
-    HostedZone,
-    ConsoleSession,
-    LoginProvider,
-    BackupSchedule,
-    DrillReceipt,
-    Vpc,
-    Subnet,
-    RouteTable,
-    NetworkAcl,
-    InternetGateway,
-    EgressOnlyGateway,
-    NatGateway,
-    ElasticIp,
-    VpcEndpoint,
-    KeyPair,
-    LaunchTemplate,
-    LaunchConfiguration,
-    AutoScalingGroup,
-    InstanceProfile,
-    LogStream,
-    Dashboard,
-    ExecLogging,
-    CodeDeployApplication,
-    DeploymentGroup,
-    IpSet,
-    WebAcl,
-    KmsKey,
-    KmsAlias,
-    PrivateAuthority,
-    FlowLog,
-    HostGroup,
-    Ec2Join,
-    RoleFailure,
-    MetricFilter,
-    LogArchive,
-    LogDestination,
-    NotificationChannel,
-    Silence,
-    Incident,
-    Topic,
-    TopicMessage,
-    EventRule,
-    EventSchedule,
-    ScheduleGroup,
-    QueryDefinition,
-    LogPolicy,
-    Project,
-    FileSystem,
-    HostPatch,
-    PeeringConnection,
-    PrefixList,
-    DhcpOptions,
-    SubscriptionFilter,
-    Stack,
-    StackDefinition,
-    StackResource,
-    StackEvent,
-    ChangeSet,
-    StackBinding,
-    StagingBucket,
-    StagedFile,
+    CloudMap: cloud_map::Resource,
+    AcmeAccount: acme::Account,
+    CertificateOrder: acme::Order,
+    HostedZone: zone::Zone,
+    ConsoleSession: console_session::ConsoleSession,
+    LoginProvider: login_provider::Provider,
+    BackupSchedule: backup_schedule::Schedule,
+    DrillReceipt: drill::Receipt,
+    Vpc: vpc::Vpc,
+    Subnet: vpc::Subnet,
+    RouteTable: vpc::RouteTable,
+    NetworkAcl: vpc::NetworkAcl,
+    InternetGateway: vpc::InternetGateway,
+    EgressOnlyGateway: vpc::EgressOnlyGateway,
+    NatGateway: vpc::NatGateway,
+    ElasticIp: vpc::ElasticIp,
+    VpcEndpoint: vpc::VpcEndpoint,
+    KeyPair: compute::KeyPair,
+    LaunchTemplate: compute::LaunchTemplate,
+    LaunchConfiguration: compute::LaunchConfiguration,
+    AutoScalingGroup: compute::AutoScalingGroup,
+    InstanceProfile: compute::InstanceProfile,
+    LogStream: monitoring::LogStream,
+    Dashboard: monitoring::Dashboard,
+    ExecLogging: monitoring::ExecLogging,
+    CodeDeployApplication: code_deploy::CodeDeployApplication,
+    DeploymentGroup: code_deploy::DeploymentGroup,
+    IpSet: waf::IpSet,
+    WebAcl: waf::WebAcl,
+    KmsKey: kms::KmsKey,
+    KmsAlias: kms::KmsAlias,
+    PrivateAuthority: acme::PrivateAuthority,
+    FlowLog: vpc::FlowLog,
+    HostGroup: host_group::HostGroup,
+    Ec2Join: ec2_join::Ec2Join,
+    RoleFailure: role_failure::RoleFailure,
+    MetricFilter: logs::MetricFilter,
+    LogArchive: logs::LogArchive,
+    LogDestination: logs::LogDestination,
+    NotificationChannel: notification::Channel,
+    Silence: notification::Silence,
+    Incident: notification::Incident,
+    Topic: sns::Topic,
+    TopicMessage: sns::TopicMessage,
+    EventRule: event_rule::EventRule,
+    EventSchedule: event_rule::EventSchedule,
+    ScheduleGroup: event_rule::ScheduleGroup,
+    QueryDefinition: logs::QueryDefinition,
+    LogPolicy: logs::LogPolicy,
+    Project: project::Project,
+    FileSystem: file_system::FileSystem,
+    HostPatch: host_patch::HostPatch,
+    PeeringConnection: vpc::PeeringConnection,
+    PrefixList: vpc::PrefixList,
+    DhcpOptions: vpc::DhcpOptions,
+    SubscriptionFilter: logs::SubscriptionFilter,
+    Stack: stack::Stack,
+    StackDefinition: stack::StoredDefinition,
+    StackResource: stack::StackResource,
+    StackEvent: stack::StackEvent,
+    ChangeSet: stack::ChangeSet,
+    StackBinding: stack::Binding,
+    StagingBucket: stack::StagingBucket,
+    StagedFile: stack::StagedFile,
 }
 
 impl DocumentKind {

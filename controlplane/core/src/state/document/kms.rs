@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind, TagPairs};
+use super::TagPairs;
 use crate::state::sealed::Sealed;
 use crate::{ClusterState, Timestamp};
 
@@ -22,10 +22,6 @@ pub struct KmsKey {
     /// The last one encrypts. The others still decrypt.
     pub materials: Vec<KeyMaterial>,
     pub tags: TagPairs,
-}
-
-impl Document for KmsKey {
-    const KIND: DocumentKind = DocumentKind::KmsKey;
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,10 +46,6 @@ pub struct KeyMaterial {
 pub struct KmsAlias {
     pub name: String,
     pub key_id: String,
-}
-
-impl Document for KmsAlias {
-    const KIND: DocumentKind = DocumentKind::KmsAlias;
 }
 
 /// Returns `key/ID` or `alias/NAME` for an ARN, and any other text unchanged.

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::user::{Grant, User};
-use super::{Document, DocumentKind};
 use crate::state::sealed::Sealed;
 use crate::{ClusterState, Timestamp};
 
@@ -88,16 +87,13 @@ pub fn group_grants(state: &ClusterState, user: &User, now: Timestamp) -> Vec<(S
     found
 }
 
-impl Document for Provider {
-    const KIND: DocumentKind = DocumentKind::LoginProvider;
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
     use super::*;
     use crate::Command;
+    use crate::state::document::Document;
     use crate::state::document::DocumentId;
 
     #[test]

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind};
 use crate::Timestamp;
 use crate::state::sealed::Sealed;
 
@@ -36,10 +35,6 @@ pub struct MetricTransformation {
     pub unit: Option<String>,
 }
 
-impl Document for MetricFilter {
-    const KIND: DocumentKind = DocumentKind::MetricFilter;
-}
-
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct LogArchive {
     pub bucket: ArchiveBucket,
@@ -61,10 +56,6 @@ impl LogArchive {
     pub const NAME: &str = "log-archive";
 }
 
-impl Document for LogArchive {
-    const KIND: DocumentKind = DocumentKind::LogArchive;
-}
-
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct LogDestination {
     pub name: String,
@@ -74,10 +65,6 @@ pub struct LogDestination {
     pub secret: Sealed,
     pub groups: Vec<String>,
     pub created_at: Timestamp,
-}
-
-impl Document for LogDestination {
-    const KIND: DocumentKind = DocumentKind::LogDestination;
 }
 
 /// A saved Insights query, stored under its ID.
@@ -90,10 +77,6 @@ pub struct QueryDefinition {
     pub log_group_names: Vec<String>,
     #[serde(skip_serializing)]
     pub client_token: Option<String>,
-}
-
-impl Document for QueryDefinition {
-    const KIND: DocumentKind = DocumentKind::QueryDefinition;
 }
 
 /// Stored as `GROUP:NAME`. It delivers nothing.
@@ -111,18 +94,10 @@ pub struct SubscriptionFilter {
     pub emit_system_fields: Vec<String>,
 }
 
-impl Document for SubscriptionFilter {
-    const KIND: DocumentKind = DocumentKind::SubscriptionFilter;
-}
-
 /// A resource policy. AWS needs one before EventBridge can write to a log group.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct LogPolicy {
     pub policy_name: String,
     pub policy_document: String,
-}
-
-impl Document for LogPolicy {
-    const KIND: DocumentKind = DocumentKind::LogPolicy;
 }

@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind};
 use crate::{ClusterState, Timestamp};
 
 /// A stored policy. Only the latest version is kept.
@@ -17,10 +16,6 @@ pub struct ManagedPolicy {
     pub created_at: Timestamp,
     pub changed_at: Timestamp,
     pub tags: Vec<(String, String)>,
-}
-
-impl Document for ManagedPolicy {
-    const KIND: DocumentKind = DocumentKind::ManagedPolicy;
 }
 
 /// Returns the policy name in an ARN. Names are unique across paths.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind};
+use super::Document;
 use crate::Timestamp;
 
 /// A stream that `CreateLogStream` created. The streams of containers need no document.
@@ -10,10 +10,6 @@ use crate::Timestamp;
 #[serde(default)]
 pub struct LogStream {
     pub created_at: Timestamp,
-}
-
-impl Document for LogStream {
-    const KIND: DocumentKind = DocumentKind::LogStream;
 }
 
 impl LogStream {
@@ -44,10 +40,6 @@ pub struct Dashboard {
     pub tags: super::TagPairs,
 }
 
-impl Document for Dashboard {
-    const KIND: DocumentKind = DocumentKind::Dashboard;
-}
-
 /// A cluster's `configuration`, stored under the cluster's name.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -65,8 +57,4 @@ pub struct ExecLogging {
     /// The configuration has no `executeCommandConfiguration`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub only_storage: bool,
-}
-
-impl Document for ExecLogging {
-    const KIND: DocumentKind = DocumentKind::ExecLogging;
 }

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 
-use super::{Document, DocumentKind};
 use crate::Timestamp;
 use crate::id::{ClusterName, ContainerInstanceId, TaskId};
 use crate::state::sealed::Sealed;
@@ -51,20 +50,12 @@ pub struct Channel {
     pub failure: Option<String>,
 }
 
-impl Document for Channel {
-    const KIND: DocumentKind = DocumentKind::NotificationChannel;
-}
-
 /// Stored under its pattern.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Silence {
     pub pattern: String,
     pub until: Timestamp,
     pub reason: Option<String>,
-}
-
-impl Document for Silence {
-    const KIND: DocumentKind = DocumentKind::Silence;
 }
 
 #[derive(
@@ -152,8 +143,4 @@ pub struct Incident {
     /// The channels that have not accepted that reminder yet.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub to_remind: BTreeSet<String>,
-}
-
-impl Document for Incident {
-    const KIND: DocumentKind = DocumentKind::Incident;
 }

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::Document;
 use crate::id::{ClusterName, ContainerInstanceId};
 use crate::state::document::DocumentKind;
 use crate::state::keys::{ReleaseKey, SecretKey, ServiceKey};
@@ -64,10 +63,6 @@ pub struct Writers {
     /// The name of a volume, or an absolute host path.
     pub data: String,
     pub services: BTreeSet<String>,
-}
-
-impl Document for Project {
-    const KIND: DocumentKind = DocumentKind::Project;
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind};
 use crate::state::registry::{check_repository_name, unknown_repository};
 use crate::{ClusterState, Rejection, Timestamp, wildcard};
 
@@ -61,10 +60,6 @@ impl Default for Encryption {
 pub struct Exclusion {
     pub filter_type: String,
     pub filter: String,
-}
-
-impl Document for Repository {
-    const KIND: DocumentKind = DocumentKind::Repository;
 }
 
 impl Repository {

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind};
 use crate::Timestamp;
 
 const LIFETIME: Duration = Duration::from_mins(15);
@@ -16,10 +15,6 @@ pub struct RoleFailure {
     pub role: String,
     pub error: String,
     pub at: Timestamp,
-}
-
-impl Document for RoleFailure {
-    const KIND: DocumentKind = DocumentKind::RoleFailure;
 }
 
 impl RoleFailure {

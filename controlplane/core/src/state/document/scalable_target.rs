@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind};
 use crate::Timestamp;
 use crate::state::service::scaling::MAX_TASKS;
 
@@ -30,10 +29,6 @@ pub struct ScalableTarget {
     /// Scheduled actions have been processed up to this time.
     #[serde(default)]
     pub scheduled_until: Timestamp,
-}
-
-impl Document for ScalableTarget {
-    const KIND: DocumentKind = DocumentKind::ScalableTarget;
 }
 
 pub fn check_bounds(least: i32, most: i32) -> Result<(), String> {

@@ -3,7 +3,6 @@
 use serde::{Deserialize, Serialize};
 
 use super::scalable_target::NAMESPACE;
-use super::{Document, DocumentKind};
 use crate::arn::name_id;
 use crate::{ClusterState, Timestamp};
 
@@ -74,10 +73,6 @@ pub struct ScalingPolicy {
     pub tracking: Option<TargetTrackingScalingPolicyConfiguration>,
     pub steps: Option<StepScalingPolicyConfiguration>,
     pub created_at: Timestamp,
-}
-
-impl Document for ScalingPolicy {
-    const KIND: DocumentKind = DocumentKind::ScalingPolicy;
 }
 
 /// Returns a policy's storage key, scoped to its target. Resource IDs never contain spaces.

@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind};
 use crate::Timestamp;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -27,8 +26,4 @@ pub struct ScheduledAction {
     pub created_at: Timestamp,
     #[serde(default)]
     pub changed_at: Option<Timestamp>,
-}
-
-impl Document for ScheduledAction {
-    const KIND: DocumentKind = DocumentKind::ScheduledAction;
 }

@@ -4,8 +4,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::DocumentKind;
 use super::vpc::{default_vpc_id, derived_id};
-use super::{Document, DocumentKind};
 use crate::ClusterState;
 use crate::arn::name_id;
 
@@ -23,10 +23,6 @@ pub struct SecurityGroup {
     /// `None` for the default VPC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vpc: Option<String>,
-}
-
-impl Document for SecurityGroup {
-    const KIND: DocumentKind = DocumentKind::SecurityGroup;
 }
 
 impl SecurityGroup {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::notification::{Channel, ChannelKind};
-use super::{Document, DocumentKind, TagPairs, readable};
+use super::{TagPairs, readable};
 use crate::advice::NO_MAIL_SERVER;
 use crate::state::sealed::Sealed;
 use crate::{ClusterState, Timestamp};
@@ -18,10 +18,6 @@ pub struct Topic {
     pub subscriptions: Vec<Subscription>,
     /// Why an alarm last failed to publish. A change of the topic clears it.
     pub failure: Option<String>,
-}
-
-impl Document for Topic {
-    const KIND: DocumentKind = DocumentKind::Topic;
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -63,10 +59,6 @@ impl TopicMessage {
     pub fn name(topic: &str, id: &str) -> String {
         format!("{topic}:{id}")
     }
-}
-
-impl Document for TopicMessage {
-    const KIND: DocumentKind = DocumentKind::TopicMessage;
 }
 
 /// Returns the name of the topic in the ARN of a topic or a subscription.

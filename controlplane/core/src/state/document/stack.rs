@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind};
 use crate::Timestamp;
 use crate::state::author::Author;
 use crate::state::sealed::Sealed;
@@ -253,23 +252,4 @@ pub struct StagedFile {
     pub size: usize,
     /// `None` for a file that is not text. Only templates are ever read.
     pub text: Option<Sealed>,
-}
-
-macro_rules! documents {
-    ($($type:ident: $kind:ident,)+) => {
-        $(impl Document for $type {
-            const KIND: DocumentKind = DocumentKind::$kind;
-        })+
-    };
-}
-
-documents! {
-    Stack: Stack,
-    StoredDefinition: StackDefinition,
-    StackResource: StackResource,
-    StackEvent: StackEvent,
-    ChangeSet: ChangeSet,
-    Binding: StackBinding,
-    StagingBucket: StagingBucket,
-    StagedFile: StagedFile,
 }

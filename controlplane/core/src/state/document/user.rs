@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 
+use super::Document;
 use super::login_provider::Membership;
-use super::{Document, DocumentKind};
 use crate::id::ClusterName;
 use crate::{ClusterState, Timestamp};
 
@@ -29,10 +29,6 @@ pub struct User {
     /// Present once the user has logged in through a group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub membership: Option<Membership>,
-}
-
-impl Document for User {
-    const KIND: DocumentKind = DocumentKind::User;
 }
 
 /// Returns whether the user has been created.

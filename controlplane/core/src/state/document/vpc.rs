@@ -9,8 +9,8 @@ use std::net::Ipv4Addr;
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use serde::{Deserialize, Serialize};
 
+use super::TagPairs;
 use super::compute::Settings;
-use super::{Document, DocumentKind, TagPairs};
 use crate::ClusterState;
 use crate::arn::name_id;
 
@@ -40,10 +40,6 @@ pub struct Vpc {
     pub dhcp_options: Option<String>,
 }
 
-impl Document for Vpc {
-    const KIND: DocumentKind = DocumentKind::Vpc;
-}
-
 impl Vpc {
     pub fn ranges(&self) -> impl Iterator<Item = &Ipv4Net> {
         [&self.range].into_iter().chain(&self.secondary_ranges)
@@ -66,10 +62,6 @@ pub struct Subnet {
     /// `None` for the VPC's default ACL.
     pub network_acl: Option<String>,
     pub launch: LaunchOptions,
-}
-
-impl Document for Subnet {
-    const KIND: DocumentKind = DocumentKind::Subnet;
 }
 
 impl Subnet {
@@ -103,10 +95,6 @@ pub struct RouteTable {
     pub routes: BTreeMap<String, String>,
 }
 
-impl Document for RouteTable {
-    const KIND: DocumentKind = DocumentKind::RouteTable;
-}
-
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NetworkAcl {
@@ -114,10 +102,6 @@ pub struct NetworkAcl {
     pub tags: TagPairs,
     pub vpc: String,
     pub entries: Vec<AclEntry>,
-}
-
-impl Document for NetworkAcl {
-    const KIND: DocumentKind = DocumentKind::NetworkAcl;
 }
 
 impl NetworkAcl {
@@ -183,10 +167,6 @@ pub struct PeeringSide {
     pub resolves_names: bool,
 }
 
-impl Document for PeeringConnection {
-    const KIND: DocumentKind = DocumentKind::PeeringConnection;
-}
-
 /// Address ranges that security group rules can name together.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -204,10 +184,6 @@ pub struct PrefixList {
     pub entries: BTreeMap<IpNet, Option<String>>,
 }
 
-impl Document for PrefixList {
-    const KIND: DocumentKind = DocumentKind::PrefixList;
-}
-
 /// Stored only: tasks do not use DHCP.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -215,10 +191,6 @@ pub struct DhcpOptions {
     pub id: String,
     pub tags: TagPairs,
     pub options: BTreeMap<String, Vec<String>>,
-}
-
-impl Document for DhcpOptions {
-    const KIND: DocumentKind = DocumentKind::DhcpOptions;
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -229,20 +201,12 @@ pub struct InternetGateway {
     pub vpc: Option<String>,
 }
 
-impl Document for InternetGateway {
-    const KIND: DocumentKind = DocumentKind::InternetGateway;
-}
-
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct EgressOnlyGateway {
     pub id: String,
     pub tags: TagPairs,
     pub vpc: String,
-}
-
-impl Document for EgressOnlyGateway {
-    const KIND: DocumentKind = DocumentKind::EgressOnlyGateway;
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -262,10 +226,6 @@ pub struct NatGateway {
     pub addresses: Vec<serde_json::Value>,
 }
 
-impl Document for NatGateway {
-    const KIND: DocumentKind = DocumentKind::NatGateway;
-}
-
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ElasticIp {
     pub id: String,
@@ -274,10 +234,6 @@ pub struct ElasticIp {
     pub address: Ipv4Addr,
     #[serde(default, skip_serializing_if = "Settings::is_empty")]
     pub settings: Settings,
-}
-
-impl Document for ElasticIp {
-    const KIND: DocumentKind = DocumentKind::ElasticIp;
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -303,10 +259,6 @@ impl VpcEndpoint {
     }
 }
 
-impl Document for VpcEndpoint {
-    const KIND: DocumentKind = DocumentKind::VpcEndpoint;
-}
-
 /// Stored only: no traffic is recorded.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -316,8 +268,4 @@ pub struct FlowLog {
     pub resource: String,
     /// The fields of EC2's description.
     pub settings: serde_json::Value,
-}
-
-impl Document for FlowLog {
-    const KIND: DocumentKind = DocumentKind::FlowLog;
 }

@@ -3,8 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Document, TagPairs};
-use crate::state::document::DocumentKind;
+use super::TagPairs;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -74,12 +73,4 @@ impl Rules {
                 .iter()
                 .any(|rule| is_on(&rule["VisibilityConfig"]) || rule["Action"]["Count"].is_object())
     }
-}
-
-impl Document for IpSet {
-    const KIND: DocumentKind = DocumentKind::IpSet;
-}
-
-impl Document for WebAcl {
-    const KIND: DocumentKind = DocumentKind::WebAcl;
 }

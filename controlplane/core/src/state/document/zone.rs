@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Document, DocumentKind, TagPairs};
+use super::{Document, TagPairs};
 use crate::arn::name_id;
 use crate::id::LoadBalancerName;
 use crate::{ClusterState, Rejection};
@@ -102,10 +102,6 @@ pub fn load_balancer_zone_id(name: &LoadBalancerName) -> String {
 
 fn zone_id(seed: &str) -> String {
     format!("Z{}", name_id(seed).to_ascii_uppercase())
-}
-
-impl Document for Zone {
-    const KIND: DocumentKind = DocumentKind::HostedZone;
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
