@@ -44,54 +44,6 @@ enum Quantity {
 /// Compares a request's value with a policy's value.
 type Compare = fn(&str, &str) -> bool;
 
-/// Each operator's name, comparison, and whether the result is negated.
-const OPERATORS: [(&str, Compare, bool); 20] = [
-    ("StringEquals", |found, wanted| found == wanted, false),
-    ("StringNotEquals", |found, wanted| found == wanted, true),
-    ("StringEqualsIgnoreCase", equals_ignore_case, false),
-    ("StringNotEqualsIgnoreCase", equals_ignore_case, true),
-    ("StringLike", like, false),
-    ("StringNotLike", like, true),
-    ("ArnEquals", like, false),
-    ("ArnNotEquals", like, true),
-    ("ArnLike", like, false),
-    ("ArnNotLike", like, true),
-    ("Bool", equals_ignore_case, false),
-    ("IpAddress", is_within, false),
-    ("NotIpAddress", is_within, true),
-    (
-        "NumericEquals",
-        |one, other| compare(one, other, Ordering::is_eq),
-        false,
-    ),
-    (
-        "NumericNotEquals",
-        |one, other| compare(one, other, Ordering::is_eq),
-        true,
-    ),
-    (
-        "NumericLessThan",
-        |one, other| compare(one, other, Ordering::is_lt),
-        false,
-    ),
-    (
-        "NumericLessThanEquals",
-        |one, other| compare(one, other, Ordering::is_le),
-        false,
-    ),
-    (
-        "NumericGreaterThan",
-        |one, other| compare(one, other, Ordering::is_gt),
-        false,
-    ),
-    ("DateLessThan", |one, other| one < other, false),
-    ("DateGreaterThan", |one, other| one > other, false),
-];
-
-fn equals_ignore_case(found: &str, wanted: &str) -> bool {
-    found.eq_ignore_ascii_case(wanted)
-}
-
 fn like(found: &str, wanted: &str) -> bool {
     wildcard::matches(wanted, found)
 }
@@ -157,8 +109,23 @@ fn read(operator: &str) -> Option<(Quantity, bool, Compare, bool)> {
         None => (Quantity::One, operator),
     };
     let name = rest.strip_suffix("IfExists").unwrap_or(rest);
-    let found = OPERATORS.iter().find(|(known, ..)| *known == name);
-    found.map(|(_, compare, contrary)| (quantity, name != rest, *compare, *contrary))
+    let test: Compare = match name {
+        "StringEquals" | "StringNotEquals" => |found, wanted| found == wanted,
+        "StringEqualsIgnoreCase" | "StringNotEqualsIgnoreCase" | "Bool" => {
+            str::eq_ignore_ascii_case
+        }
+        "StringLike" | "StringNotLike" => like,
+        "ArnEquals" | "ArnNotEquals" | "ArnLike" | "ArnNotLike" => like,
+        "IpAddress" | "NotIpAddress" => is_within,
+        "NumericEquals" | "NumericNotEquals" => |one, other| compare(one, other, Ordering::is_eq),
+        "NumericLessThan" => |one, other| compare(one, other, Ordering::is_lt),
+        "NumericLessThanEquals" => |one, other| compare(one, other, Ordering::is_le),
+        "NumericGreaterThan" => |one, other| compare(one, other, Ordering::is_gt),
+        "DateLessThan" => |one, other| one < other,
+        "DateGreaterThan" => |one, other| one > other,
+        _ => return None,
+    };
+    Some((quantity, name != rest, test, name.contains("Not")))
 }
 
 /// Returns whether the context includes this key whenever it applies. For other keys, absence from the context proves
