@@ -17,7 +17,7 @@ use crate::state::document::scalable_target::ScalableTarget;
 use crate::state::document::{self, Document, DocumentId, DocumentKind};
 use crate::state::schedule::ScheduleId;
 use crate::state::service::scaling::service_of;
-use crate::state::service::{DeploymentChange, Failure, RolloutConfiguration, ServiceStatus};
+use crate::state::service::{DeploymentChange, Failure, RolloutConfiguration};
 use crate::state::volume::policy::is_command;
 use crate::state::volume::{JobKind, VolumeChange};
 use crate::{ClusterState, Command};
@@ -27,9 +27,8 @@ impl Automation {
     #[must_use]
     pub fn all(state: &ClusterState) -> Vec<Self> {
         let mut all = Vec::from_iter(state.schedules.keys().cloned().map(Self::Schedule));
-        let services = state.services.values().filter(|service| {
-            service.status == ServiceStatus::Active && calls_url(&service.spec.rollout)
-        });
+        let services = state.active_services();
+        let services = services.filter(|service| calls_url(&service.spec.rollout));
         all.extend(services.map(|service| Self::Hooks(service.id.clone())));
         all.extend(
             state

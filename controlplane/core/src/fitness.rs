@@ -175,11 +175,8 @@ enum CheckResult {
 
 fn check_result(state: &ClusterState, service: &Service, task: &Task) -> CheckResult {
     let definition = state.task_definitions.get(&task.task_definition);
-    let checked = definition.is_some_and(|definition| {
-        let mut containers = definition.content.containers.iter();
-        // As in ECS, only essential containers determine a task's health.
-        containers.any(|container| container.essential && container.reports_health())
-    });
+    // As in ECS, only essential containers determine a task's health.
+    let checked = definition.is_some_and(|definition| definition.is_checked());
     if checked && task.health == HealthStatus::Unhealthy {
         return CheckResult::Unhealthy("Task failed container health checks".to_owned());
     }

@@ -323,9 +323,7 @@ fn service_row(
     row.project = project::owner(service).map(str::to_owned);
 
     if row.health <= Health::Degraded {
-        let tasks = state
-            .live_tasks_of(&service.id)
-            .chain(state.stopped_tasks_of(&service.id));
+        let tasks = state.known_tasks_of(&service.id);
         let newest = tasks
             .filter_map(|one| Some((task::failed_at(one)?, &one.id)))
             .max();

@@ -134,6 +134,13 @@ pub struct VolumeId {
     pub name: String,
 }
 
+impl VolumeId {
+    pub(crate) fn new(cluster: &ClusterName, name: impl Into<String>) -> Self {
+        let (cluster, name) = (cluster.clone(), name.into());
+        Self { cluster, name }
+    }
+}
+
 /// One deployment of a service, written `ecs-svc/1234567890123456789`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct DeploymentId(pub u64);

@@ -9,7 +9,6 @@ use crate::difference::{self, Difference};
 use crate::event_bus::Pattern;
 use crate::network::vpc::SubnetPlacement;
 use crate::scaling::alarm_rule;
-use crate::state::container_instance::InstanceStatus;
 use crate::state::document::acme::{KEY_ALGORITHM, Order};
 use crate::state::document::capacity_provider::{CapacityProvider, ManagedScaling};
 use crate::state::document::code_deploy::DeploymentGroup;
@@ -23,8 +22,8 @@ use crate::state::document::sns::{Topic, topic_name};
 use crate::state::document::vpc::{PrefixList, Subnet, Vpc};
 use crate::state::document::waf::WebAcl;
 use crate::state::document::zone::Zone;
-use crate::state::document::{DocumentKind, find, readable};
-use crate::state::service::{Service, ServiceStatus};
+use crate::state::document::{Document, DocumentKind, find, readable};
+use crate::state::service::Service;
 use crate::state::settings::efs::Assumption;
 
 #[derive(Debug, PartialEq, Eq)]
@@ -38,6 +37,16 @@ fn note(difference: &'static Difference, resources: impl Iterator<Item = String>
         difference,
         resources: resources.collect(),
     }
+}
+
+/// Returns the readable documents that meet a condition.
+fn matching<T: Document>(
+    state: &ClusterState,
+    condition: impl Fn(&T) -> bool,
+) -> std::vec::IntoIter<T> {
+    let mut all = readable::<T>(state);
+    all.retain(condition);
+    all.into_iter()
 }
 
 #[must_use]
@@ -179,11 +188,7 @@ fn file_systems(state: &ClusterState) -> [Note; 3] {
         let matching = systems.iter().filter(|system| condition(system));
         Vec::from_iter(matching.map(|system| system.id.clone())).into_iter()
     };
-    let hosts = state
-        .container_instances
-        .values()
-        .filter(|host| host.status != InstanceStatus::Inactive)
-        .count();
+    let hosts = state.registered_hosts().count();
     let trusts_users = state
         .settings
         .efs
@@ -248,18 +253,14 @@ fn capacity_providers(state: &ClusterState) -> Vec<Note> {
 }
 
 fn document_settings(state: &ClusterState) -> Vec<Note> {
-    let vpcs = readable::<Vpc>(state)
-        .into_iter()
-        .filter(|vpc| vpc.ipv6_range.is_some() || !vpc.dns_support);
-    let subnets = readable::<Subnet>(state)
-        .into_iter()
-        .filter(|subnet| subnet.launch.public_ip || subnet.launch.dns64);
-    let clusters = readable::<ExecLogging>(state)
-        .into_iter()
-        .filter(|exec| !exec.only_storage && exec.logging.as_deref() != Some("NONE"));
-    let groups = readable::<DeploymentGroup>(state)
-        .into_iter()
-        .filter(DeploymentGroup::has_triggers);
+    let vpcs = matching::<Vpc>(state, |vpc| vpc.ipv6_range.is_some() || !vpc.dns_support);
+    let subnets = matching::<Subnet>(state, |subnet| {
+        subnet.launch.public_ip || subnet.launch.dns64
+    });
+    let clusters = matching::<ExecLogging>(state, |exec| {
+        !exec.only_storage && exec.logging.as_deref() != Some("NONE")
+    });
+    let groups = matching::<DeploymentGroup>(state, DeploymentGroup::has_triggers);
     let records = readable::<Zone>(state)
         .into_iter()
         .flat_map(|zone| zone.records);
@@ -285,29 +286,21 @@ fn document_settings(state: &ClusterState) -> Vec<Note> {
         ),
         note(
             &difference::WAF_METRICS,
-            readable::<WebAcl>(state)
-                .into_iter()
-                .filter(|acl| acl.content.observes_requests())
-                .map(|acl| acl.name),
+            matching::<WebAcl>(state, |acl| acl.content.observes_requests()).map(|acl| acl.name),
         ),
         note(
             &difference::WAF_LOGGING,
-            readable::<WebAcl>(state)
-                .into_iter()
-                .filter(|acl| acl.content.logging.is_some())
-                .map(|acl| acl.name),
+            matching::<WebAcl>(state, |acl| acl.content.logging.is_some()).map(|acl| acl.name),
         ),
         note(
             &difference::AWS_PREFIX_LISTS,
-            readable::<SecurityGroup>(state)
-                .into_iter()
-                .filter(|group| {
-                    group
-                        .rules
-                        .iter()
-                        .any(|rule| matches!(&rule.peer, Peer::PrefixList(id) if !is_own_list(id)))
-                })
-                .map(|group| group.id),
+            matching::<SecurityGroup>(state, |group| {
+                group
+                    .rules
+                    .iter()
+                    .any(|rule| matches!(&rule.peer, Peer::PrefixList(id) if !is_own_list(id)))
+            })
+            .map(|group| group.id),
         ),
         note(&difference::EXEC_LOGGING, clusters.map(|exec| exec.cluster)),
         note(
@@ -323,15 +316,15 @@ fn unused_keys(state: &ClusterState) -> Note {
     let groups = state.log_groups.iter();
     let groups = groups.filter(|(_, group)| group.kms_key_id.is_some());
     let assumptions = &state.settings.efs.assumptions;
-    let systems = readable::<FileSystem>(state)
-        .into_iter()
-        .filter(|system| system.encrypted && !assumptions.contains(&Assumption::EncryptedStorage));
-    let clusters = readable::<ExecLogging>(state)
-        .into_iter()
-        .filter(|stored| stored.storage_key.is_some() || stored.ephemeral_storage_key.is_some());
-    let repositories = readable::<Repository>(state)
-        .into_iter()
-        .filter(|repository| repository.encryption.encryption_type.starts_with("KMS"));
+    let systems = matching::<FileSystem>(state, |system| {
+        system.encrypted && !assumptions.contains(&Assumption::EncryptedStorage)
+    });
+    let clusters = matching::<ExecLogging>(state, |stored| {
+        stored.storage_key.is_some() || stored.ephemeral_storage_key.is_some()
+    });
+    let repositories = matching::<Repository>(state, |repository| {
+        repository.encryption.encryption_type.starts_with("KMS")
+    });
     note(
         &difference::ENCRYPTION_AT_REST,
         repositories
@@ -345,10 +338,7 @@ fn unused_keys(state: &ClusterState) -> Note {
 
 fn other_settings(state: &ClusterState) -> Vec<Note> {
     let services = |condition: &dyn Fn(&Service) -> bool| {
-        let matching = state
-            .services
-            .values()
-            .filter(|service| service.status == ServiceStatus::Active && condition(service));
+        let matching = state.active_services().filter(|service| condition(service));
         Vec::from_iter(matching.map(|service| service.id.to_string())).into_iter()
     };
     let attributes = state.load_balancers.iter().flat_map(|(name, balancer)| {

@@ -5,7 +5,7 @@ pub mod adoption;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use crate::ClusterState;
-use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::container_instance::ContainerInstance;
 
 const COPIES: usize = 3;
 
@@ -14,12 +14,7 @@ pub fn hosts<'a>(
     state: &'a ClusterState,
     is_leaders_host: &dyn Fn(&ContainerInstance) -> bool,
 ) -> Vec<&'a ContainerInstance> {
-    let mut hosts: Vec<&ContainerInstance> = state
-        .container_instances
-        .values()
-        .map(AsRef::as_ref)
-        .collect();
-    hosts.retain(|host| host.agent_connected && host.status != InstanceStatus::Inactive);
+    let mut hosts = Vec::from_iter(state.registered_hosts().filter(|host| host.agent_connected));
     hosts.sort_by_key(|host| (host.disk_pressure, host.registered_at));
 
     let others = hosts.into_iter().filter(|host| !is_leaders_host(host));

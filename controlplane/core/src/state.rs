@@ -80,8 +80,8 @@ use role::Role;
 use schedule::{Schedule, ScheduleId};
 use sealed::rotation::KeyRotation;
 use secret::Secret;
-use service::Service;
 use service::scaling::ScalingActivities;
+use service::{Service, ServiceStatus};
 use settings::Settings;
 use table::Table;
 use target_group::TargetGroup;
@@ -219,5 +219,20 @@ impl ClusterState {
     #[must_use]
     pub fn service_of(&self, task: &Task) -> Option<&Arc<Service>> {
         self.services.get(&task.service_id()?)
+    }
+
+    pub(crate) fn is_daemon_task(&self, task: &Task) -> bool {
+        let service = self.service_of(task);
+        service.is_some_and(|service| service.spec.settings.is_daemon())
+    }
+
+    pub(crate) fn active_services(&self) -> impl Iterator<Item = &Arc<Service>> {
+        let services = self.services.values();
+        services.filter(|service| service.status == ServiceStatus::Active)
+    }
+
+    /// Returns a service's live tasks, and then the stopped ones that are not yet forgotten.
+    pub(crate) fn known_tasks_of(&self, id: &ServiceId) -> impl Iterator<Item = &Arc<Task>> {
+        self.live_tasks_of(id).chain(self.stopped_tasks_of(id))
     }
 }

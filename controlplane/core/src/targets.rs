@@ -156,9 +156,7 @@ fn hold_for(state: &ClusterState, backend: &Service, front: &Service) -> Option<
         return None;
     }
 
-    let tasks = state
-        .live_tasks_of(&backend.id)
-        .chain(state.stopped_tasks_of(&backend.id));
+    let tasks = state.known_tasks_of(&backend.id);
     let stopped_at = tasks
         .filter(|task| !backend.is_primary(task))
         .filter_map(|task| task.stopping_at)

@@ -228,9 +228,7 @@ fn telling_task(
     service: &ServiceId,
     deployment: DeploymentId,
 ) -> Option<TaskId> {
-    let tasks = state
-        .live_tasks_of(service)
-        .chain(state.stopped_tasks_of(service));
+    let tasks = state.known_tasks_of(service);
     let own = tasks.filter(|task| task.deployment() == Some(deployment));
     let best = own.max_by_key(|task| {
         let has_crashed = task.stop_code == Some(StopCode::EssentialContainerExited);

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use crate::id::{ClusterName, ContainerInstanceId};
 use crate::state::ClusterState;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
-use crate::state::service::ServiceStatus;
 use crate::{Event, Rejection, advice};
 
 impl ClusterState {
@@ -57,11 +56,8 @@ impl ClusterState {
                 volume.name, volume.cluster
             )));
         }
-        let mut services = self.services.values();
-        if let Some(service) = services.find(|service| {
-            service.status == ServiceStatus::Active
-                && service.pinned_to.as_ref() == Some(id)
-                && is_stranded(&service.id.cluster)
+        if let Some(service) = self.active_services().find(|service| {
+            service.pinned_to.as_ref() == Some(id) && is_stranded(&service.id.cluster)
         }) {
             return Err(Rejection::client(format!(
                 "Service {} is tied to host {host} by its sameInstance constraint. Remove the constraint before you move the host.",
@@ -69,11 +65,7 @@ impl ClusterState {
             )));
         }
         let mut tasks = self.live_tasks_on(id);
-        let stranded = tasks.find(|task| {
-            let service = self.service_of(task);
-            is_stranded(&task.cluster)
-                && !service.is_some_and(|service| service.spec.settings.is_daemon())
-        });
+        let stranded = tasks.find(|task| is_stranded(&task.cluster) && !self.is_daemon_task(task));
         stranded.map_or(Ok(()), |task| {
             Err(Rejection::client(format!(
                 "Host {host} runs task {} ({}) of cluster {}. Run {drain}, and stop its standalone tasks, before \

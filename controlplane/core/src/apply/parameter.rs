@@ -56,13 +56,7 @@ impl ClusterState {
         overwrite: bool,
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
-        check(
-            "Name",
-            name.as_str(),
-            1..=MAX_NAME_LENGTH,
-            "letters, digits and /_.-",
-            |byte| byte.is_ascii_alphanumeric() || b"/_.-".contains(&byte),
-        )?;
+        check("Name", name.as_str(), MAX_NAME_LENGTH, "/_.-")?;
         check_description(new.description.as_deref(), MAX_DESCRIPTION_LENGTH)?;
         let before = self.parameters.get(&name);
         self.check_room_for(&new.value, before.map(|before| &before.value))?;

@@ -24,9 +24,7 @@ impl ClusterState {
         }
         self.note_routes_changed();
         for id in Vec::from_iter(self.container_instances.keys().cloned()) {
-            if let Some(instance) = self.container_instances.get_mut(&id) {
-                Arc::make_mut(instance).desired_version = self.version;
-            }
+            self.touch_instance(&id);
         }
         // These jobs may have succeeded after the backup. Failing them would delete files that are now the only copy.
         Arc::make_mut(&mut self.storage).jobs.clear();

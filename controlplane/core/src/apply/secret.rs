@@ -20,13 +20,7 @@ impl ClusterState {
         version: Option<SecretVersion>,
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
-        check(
-            "Name",
-            name.as_str(),
-            1..=MAX_NAME_LENGTH,
-            "letters, digits and /_+=.@-",
-            |byte| byte.is_ascii_alphanumeric() || b"/_+=.@-".contains(&byte),
-        )?;
+        check("Name", name.as_str(), MAX_NAME_LENGTH, "/_+=.@-")?;
         check_description(description.as_deref(), MAX_DESCRIPTION_LENGTH)?;
         if let Some(secret) = self.secrets.get(&name) {
             secret.check_name_is_free()?;

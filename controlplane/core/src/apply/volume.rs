@@ -48,10 +48,8 @@ impl ClusterState {
             return Ok(());
         };
         let exists = |name: &String| {
-            self.volumes.contains_key(&VolumeId {
-                cluster: service.cluster.clone(),
-                name: name.clone(),
-            })
+            self.volumes
+                .contains_key(&VolumeId::new(&service.cluster, name.clone()))
         };
         for declared in new.content.shared_volumes() {
             if let [Some(before), Some(after)] =
@@ -84,10 +82,7 @@ impl ClusterState {
                 continue;
             };
             let (id, docker) = (
-                VolumeId {
-                    cluster: task.cluster.clone(),
-                    name,
-                },
+                VolumeId::new(&task.cluster, name),
                 definition.content.docker_volume(declared),
             );
             // A second cluster must not get an empty copy of a local file system. Its task fails instead.

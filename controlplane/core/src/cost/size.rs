@@ -28,11 +28,7 @@ pub(super) fn propose(
     );
     content.cpu_units = content.cpu_units.map(|_| cpu.max(MIN_TASK_CPU));
     content.memory_mib = content.memory_mib.map(|_| memory);
-    if content
-        .requires_compatibilities
-        .iter()
-        .any(|compatibility| compatibility == "FARGATE")
-    {
+    if content.requires_fargate() {
         let size = crate::state::task_definition::fargate::size_for(cpu, memory)?;
         (content.cpu_units, content.memory_mib) = (Some(size.0), Some(size.1));
     }

@@ -113,10 +113,7 @@ pub fn unplaced(state: &ClusterState, gone: &[&ContainerInstance]) -> Option<Str
 /// Returns a task's requirements on another host. Ignores volumes, because spare hosts cannot recover a lost volume.
 fn demand<'a>(state: &'a ClusterState, task: &'a Task) -> Option<Demand<'a>> {
     // Daemon tasks are not moved to another host.
-    if state
-        .service_of(task)
-        .is_some_and(|service| service.spec.settings.is_daemon())
-    {
+    if state.is_daemon_task(task) {
         return None;
     }
     Some(Demand {

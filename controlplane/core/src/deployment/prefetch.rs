@@ -53,12 +53,7 @@ pub fn begin(state: &ClusterState, service: &Service, now: Timestamp) -> Option<
         );
     }
     let change = DeploymentChange::Prefetch(PrefetchChange::Begin(hosts));
-    Some(Command::ChangeDeployment {
-        service: service.id.clone(),
-        deployment: deployment.id,
-        change,
-        at: now,
-    })
+    Some(service.change_deployment(deployment.id, change, now))
 }
 
 /// Returns the images to prefetch. Excludes those with repository credentials, which are only sent to a task's own

@@ -11,7 +11,7 @@ use crate::scheduler::capacity::{can_wait, expects_host};
 use crate::scheduler::{Demand, Scratch, architecture};
 use crate::state::priority::Priority;
 use crate::state::service::Service;
-use crate::state::task::{NewTask, StopCode, Task, TaskSettings};
+use crate::state::task::{NewTask, StopCode, Task};
 use crate::{ClusterState, Command, Timestamp};
 
 const TIMEOUT: Duration = Duration::from_hours(1);
@@ -159,19 +159,8 @@ fn placed(
     container_instance: ContainerInstanceId,
     fallback_instances: Vec<ContainerInstanceId>,
 ) -> NewTask {
-    NewTask {
-        id: task.id.clone(),
-        cluster: task.cluster.clone(),
-        task_definition: task.task_definition.clone(),
-        container_instance,
-        service: None,
-        group: Some(task.group.clone()),
-        started_by: task.started_by.clone(),
-        overrides: task.overrides.clone(),
-        settings: TaskSettings {
-            placement: None,
-            fallback_instances,
-            ..task.settings.clone()
-        },
-    }
+    let mut placed = task.placed_on(container_instance);
+    placed.settings.placement = None;
+    placed.settings.fallback_instances = fallback_instances;
+    placed
 }

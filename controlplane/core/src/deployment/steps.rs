@@ -33,12 +33,7 @@ pub(super) fn next(
     } else {
         return None;
     };
-    Some(Command::ChangeDeployment {
-        service: service.id.clone(),
-        deployment: deployment.id,
-        change,
-        at: now,
-    })
+    Some(service.change_deployment(deployment.id, change, now))
 }
 
 /// Returns whether the primary deployment is ready for its next step, ignoring the current step's deadline.

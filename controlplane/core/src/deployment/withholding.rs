@@ -26,12 +26,8 @@ pub(crate) fn switch(
         .min_ready()
         .and_then(|_| reason(state, service, evidence, now));
 
-    (wanted != deployment.withheld).then(|| Command::ChangeDeployment {
-        service: service.id.clone(),
-        deployment: deployment.id,
-        change: DeploymentChange::Withhold(wanted),
-        at: now,
-    })
+    (wanted != deployment.withheld)
+        .then(|| service.change_deployment(deployment.id, DeploymentChange::Withhold(wanted), now))
 }
 
 fn reason(

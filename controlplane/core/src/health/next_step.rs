@@ -30,10 +30,7 @@ impl Row {
                 "Start it. If most servers are lost, run `ctl server recover` on a remaining one.".to_owned()
             }
             (Kind::Server, None) => "Free some space on its disk.".to_owned(),
-            (Kind::Volume, _) => self.next_step_of_volume(&VolumeId {
-                cluster: cluster(),
-                name: name(),
-            }),
+            (Kind::Volume, _) => self.next_step_of_volume(&VolumeId::new(&cluster(), name())),
             (Kind::Service, _) => format!("Run {why} and {}.", Step::Logs(cluster(), name())),
             (Kind::Instance | Kind::Task, None) => format!("Run {why}."),
             (Kind::Schedule, None) => format!(

@@ -64,8 +64,7 @@ pub fn running_tasks(state: &ClusterState, service: &Service) -> (usize, usize) 
     let (mut running, mut unreachable) = (0, 0);
     let tasks = state.live_tasks_of(&service.id);
     for task in tasks.filter(|task| task.last_status == LastStatus::Running) {
-        let host = state.container_instances.get(&task.container_instance);
-        let is_connected = host.is_some_and(|host| host.agent_connected);
+        let is_connected = state.is_connected(&task.container_instance);
         if is_connected || (is_checked && passes_checks(state, service, task)) {
             running += 1;
         } else {

@@ -22,40 +22,35 @@ pub(super) fn rows(state: &ClusterState, now: Timestamp) -> impl Iterator<Item =
 }
 
 fn problem(stack: &Stack, now: Timestamp) -> Option<String> {
-    let (cause, next_step) = match (stack.status, &stack.waiting) {
-        (status, Some((since, cause))) if status.is_active() && now.since(*since) > STUCK_AFTER => {
-            let step = if status == Status::UpdateInProgress {
+    let mut cause = stack.reason.as_ref();
+    let next_step = match (stack.status, &stack.waiting) {
+        (status, Some((since, awaited)))
+            if status.is_active() && now.since(*since) > STUCK_AFTER =>
+        {
+            cause = Some(awaited);
+            if status == Status::UpdateInProgress {
                 "Fix the cause, or run `aws cloudformation cancel-update-stack`."
             } else {
                 "It continues when the cause is fixed."
-            };
-            (Some(cause), step)
+            }
         }
-        (Status::RollbackComplete, _) => (
-            stack.reason.as_ref(),
-            "Delete the stack, and deploy it again.",
-        ),
-        (Status::CreateFailed | Status::UpdateFailed, _) => (
-            stack.reason.as_ref(),
-            "Deploy a corrected template, or run `aws cloudformation rollback-stack`.",
-        ),
-        (Status::UpdateRollbackFailed, _) => (
-            stack.reason.as_ref(),
-            "Fix the cause, and run `aws cloudformation continue-update-rollback`.",
-        ),
-        (Status::RollbackFailed | Status::DeleteFailed, _) => (
-            stack.reason.as_ref(),
-            "Fix the cause, and delete the stack again.",
-        ),
+        (Status::RollbackComplete, _) => "Delete the stack, and deploy it again.",
+        (Status::CreateFailed | Status::UpdateFailed, _) => {
+            "Deploy a corrected template, or run `aws cloudformation rollback-stack`."
+        }
+        (Status::UpdateRollbackFailed, _) => {
+            "Fix the cause, and run `aws cloudformation continue-update-rollback`."
+        }
+        (Status::RollbackFailed | Status::DeleteFailed, _) => {
+            "Fix the cause, and delete the stack again."
+        }
         // The earlier version works, so this passes as a service's failed deployment does.
-        (Status::UpdateRollbackComplete, _) if now.since(stack.changed_at) < RECENT => (
-            stack.reason.as_ref(),
-            "The update was rolled back. Deploy a corrected template.",
-        ),
-        (Status::UpdateComplete, _) if stack.reason.is_some() => (
-            stack.reason.as_ref(),
-            "The next update tries to delete them again.",
-        ),
+        (Status::UpdateRollbackComplete, _) if now.since(stack.changed_at) < RECENT => {
+            "The update was rolled back. Deploy a corrected template."
+        }
+        (Status::UpdateComplete, _) if stack.reason.is_some() => {
+            "The next update tries to delete them again."
+        }
         _ => return None,
     };
 

@@ -185,16 +185,7 @@ fn evacuation_obstacle(
     volume: &Volume,
     now: Timestamp,
 ) -> Option<String> {
-    let planned = volumes::evacuation(
-        &Planner {
-            state,
-            now,
-            id: 0,
-            is_automatic: true,
-            is_forced: false,
-        },
-        id,
-    )?;
+    let planned = volumes::evacuation(&Planner::automatic(state, now, 0), id)?;
     let failure = volume
         .protection
         .move_failure

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use super::Pass;
 use super::machines::ID_ATTRIBUTES;
-use super::shrink::is_daemon;
 use crate::ClusterState;
 use crate::id::ContainerInstanceId;
 use crate::resources::Resources;
@@ -254,7 +253,7 @@ fn broken_newest_host<'a>(
     let has_small_disk = host.disk_pressure
         && state
             .live_tasks_on(&host.id)
-            .all(|task| is_daemon(state, task));
+            .all(|task| state.is_daemon_task(task));
     (host.agent_connected
         && (has_small_disk || !host.drained_by.is_empty() || host.cluster != group.cluster))
         .then_some(host)
@@ -282,7 +281,7 @@ fn daemon_reservation(state: &ClusterState, host: &ContainerInstance) -> Resourc
     let mut reserved = Resources::default();
     for task in state
         .live_tasks_on(&host.id)
-        .filter(|task| is_daemon(state, task))
+        .filter(|task| state.is_daemon_task(task))
     {
         reserved.reserve(&task.reserved);
     }

@@ -112,10 +112,8 @@ impl Pass<'_> {
         if machine.host(self.state).is_some() {
             return;
         }
-        let hosts = self.state.container_instances.values();
-        let matching = hosts.filter(|host| {
-            host.status != InstanceStatus::Inactive && machine_id(host) == machine.id
-        });
+        let hosts = self.state.registered_hosts();
+        let matching = hosts.filter(|host| machine_id(host) == machine.id);
         if let Some(host) = matching.min_by_key(|host| (!host.agent_connected, host.registered_at))
         {
             machine.instance = Some(host.id.clone());
@@ -298,9 +296,8 @@ impl Pass<'_> {
     /// Names a host that could be this machine under another name, and that may already run tasks.
     fn unidentified_host(&self, machine: &Machine) -> Option<String> {
         let machines = &self.decision.group.machines;
-        let host = self.state.container_instances.values().find(|host| {
-            host.status != InstanceStatus::Inactive
-                && host.registered_at >= machine.since
+        let host = self.state.registered_hosts().find(|host| {
+            host.registered_at >= machine.since
                 && !(self.policy.driver_assigns_ids && host.attributes.contains_key(EC2_ID))
                 && host
                     .attribute(capacity::ATTRIBUTE)

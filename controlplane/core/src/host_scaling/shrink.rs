@@ -6,8 +6,6 @@ use crate::plan::{self, Change};
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::document::host_group::Phase;
 use crate::state::document::host_patch::HostPatch;
-use crate::state::service::ServiceStatus;
-use crate::state::task::Task;
 use crate::{ClusterState, cost};
 
 /// These bound the work of one pass.
@@ -89,7 +87,7 @@ impl<'a> Pass<'a> {
         };
         let moved = state
             .live_tasks_on(&host.id)
-            .filter(|task| !is_daemon(state, task));
+            .filter(|task| !state.is_daemon_task(task));
         let mut outcomes = moved.filter_map(|task| plan.services.get(&task.service_id()?));
         plan.state.count_live_tasks_on(&host.id) == 0
             && outcomes.all(|outcome| outcome.unfinished.is_none() && outcome.fewest > 0)
@@ -132,7 +130,8 @@ pub(super) fn workload(
                 "is protected"
             } else if task.service.is_none() {
                 "belongs to no service"
-            } else if !is_daemon(state, task) && definition?.content.writable_host_path().is_some()
+            } else if !state.is_daemon_task(task)
+                && definition?.content.writable_host_path().is_some()
             {
                 "writes to a host path"
             } else {
@@ -161,17 +160,9 @@ pub(super) fn stored_data(state: &ClusterState, host: &ContainerInstanceId) -> O
     if let Some(project) = crate::state::document::project::with_data_on(state, host) {
         return Some(format!("it has files of project {project}"));
     }
-    let mut services = state.services.values();
-    let pinned = services.find(|service| {
-        service.status == ServiceStatus::Active && service.pinned_to.as_ref() == Some(host)
-    })?;
+    let mut services = state.active_services();
+    let pinned = services.find(|service| service.pinned_to.as_ref() == Some(host))?;
     Some(format!("service {} is pinned to it", pinned.id.service))
-}
-
-pub(super) fn is_daemon(state: &ClusterState, task: &Task) -> bool {
-    state
-        .service_of(task)
-        .is_some_and(|service| service.spec.settings.is_daemon())
 }
 
 fn is_deploying(state: &ClusterState, host: &ContainerInstance) -> bool {

@@ -53,10 +53,8 @@ pub fn named_tasks<'a>(
             };
             passes_checks(state, service, task) && share != Some(idle_at)
         });
-    let (heard, silent): (Vec<_>, Vec<_>) = tasks.partition(|task| {
-        let instance = state.container_instances.get(&task.container_instance);
-        instance.is_some_and(|instance| instance.agent_connected)
-    });
+    let (heard, silent): (Vec<_>, Vec<_>) =
+        tasks.partition(|task| state.is_connected(&task.container_instance));
     if heard.is_empty() && silent.is_empty() {
         return last_resort(state, service).into_iter();
     }

@@ -3,7 +3,7 @@
 use super::Member;
 use crate::ClusterState;
 use crate::id::ContainerInstanceId;
-use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::container_instance::ContainerInstance;
 use crate::state::keys::CertifiedName;
 use crate::state::load_balancer::Listener;
 use crate::state::network::{Link, Mode};
@@ -15,9 +15,9 @@ pub fn of_hosts(
     wanted: impl Fn(&ContainerInstanceId) -> bool,
 ) -> Vec<String> {
     let members: Vec<Member> = state.members().collect();
-    let instances = state.container_instances.values();
-    let instances = instances
-        .filter(|instance| instance.status != InstanceStatus::Inactive && wanted(&instance.id));
+    let instances = state
+        .registered_hosts()
+        .filter(|instance| wanted(&instance.id));
     let mut problems: Vec<String> = instances
         .filter_map(|instance| of_host(state, instance, &members))
         .collect();

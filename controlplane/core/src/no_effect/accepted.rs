@@ -1,11 +1,9 @@
 //! The settings that were stored only because an admin had accepted their difference. They stay listed if the admin withdraws that.
 
-use super::{Note, note};
+use super::{Note, matching, note};
 use crate::state::document::file_system::FileSystem;
-use crate::state::document::readable;
 use crate::state::document::vpc::{NetworkAcl, VpcEndpoint};
 use crate::state::document::waf::WebAcl;
-use crate::state::service::ServiceStatus;
 use crate::state::settings::efs::Assumption;
 use crate::{ClusterState, difference};
 
@@ -15,23 +13,16 @@ pub(super) fn notes(state: &ClusterState) -> [Note; 5] {
         .efs
         .assumptions
         .contains(&Assumption::BackedUp);
-    let systems = readable::<FileSystem>(state)
-        .into_iter()
-        .filter(|system| system.backed_up && !is_backed_up);
-    let web_acls = readable::<WebAcl>(state)
-        .into_iter()
-        .filter(|acl| acl.content.managed_group().is_some());
-    let acls = readable::<NetworkAcl>(state)
-        .into_iter()
-        .filter(|acl| acl.entries.iter().any(|entry| entry.filter.is_some()));
-    let endpoints = readable::<VpcEndpoint>(state)
-        .into_iter()
-        .filter(VpcEndpoint::has_policy);
+    let systems = matching::<FileSystem>(state, |system| system.backed_up && !is_backed_up);
+    let web_acls = matching::<WebAcl>(state, |acl| acl.content.managed_group().is_some());
+    let acls = matching::<NetworkAcl>(state, |acl| {
+        acl.entries.iter().any(|entry| entry.filter.is_some())
+    });
+    let endpoints = matching::<VpcEndpoint>(state, VpcEndpoint::has_policy);
 
-    let services = state.services.values().filter(|service| {
+    let services = state.active_services().filter(|service| {
         let mut volumes = service.spec.settings.volumes.iter();
-        service.status == ServiceStatus::Active
-            && volumes.any(|volume| state.exceeds_every_disk(volume.size_gib))
+        volumes.any(|volume| state.exceeds_every_disk(volume.size_gib))
     });
 
     [

@@ -7,7 +7,6 @@ use super::causes::Problem;
 use super::wording;
 use crate::health::{self, Kind, RECENT, Row, Server};
 use crate::id::{ContainerInstanceId, ServiceId, ServiceName, VolumeId};
-use crate::state::container_instance::InstanceStatus;
 use crate::state::document::host_patch::HostPatch;
 use crate::state::document::notification::{Alert, HostImpact, Incident, Phase};
 use crate::state::task::{LastStatus, StopCode, Task};
@@ -133,19 +132,13 @@ fn is_effect_of_patching(state: &ClusterState, run: &HostPatch, row: &Row) -> bo
         return false;
     };
     if row.kind != Kind::Volume {
-        let id = ServiceId {
-            cluster,
-            service: ServiceName::new(&row.id),
-        };
+        let id = ServiceId::new(&cluster, ServiceName::new(&row.id));
         return run.services.contains(&id)
             && wording::severity(row) == Phase::Degraded
             && matches!(row.causes[..], [(health::Cause::Placement, _)]);
     }
 
-    let id = VolumeId {
-        cluster,
-        name: row.id.clone(),
-    };
+    let id = VolumeId::new(&cluster, &row.id);
     let is_there = state
         .volumes
         .get(&id)
@@ -193,11 +186,7 @@ fn host_address(state: &ClusterState, servers: &[Server], row: &Row) -> Option<S
     let agent = match &server.host {
         Some(host) => state.agents_at(host).next(),
         // A server without an address has only local agents.
-        None => state
-            .container_instances
-            .values()
-            .find(|agent| agent.status != InstanceStatus::Inactive)
-            .map(AsRef::as_ref),
+        None => state.registered_hosts().next(),
     };
     Some(
         agent
@@ -313,10 +302,7 @@ impl Cause<'_> {
     }
 
     fn explains_volume(&self, state: &ClusterState, row: &Row) -> Option<bool> {
-        let id = VolumeId {
-            cluster: row.cluster.clone()?,
-            name: row.id.clone(),
-        };
+        let id = VolumeId::new(row.cluster.as_ref()?, &row.id);
         let host = &state.volumes.get(&id)?.container_instance;
         Some(
             row.topic.is_none()
@@ -327,10 +313,7 @@ impl Cause<'_> {
     }
 
     fn explains_service(&self, state: &ClusterState, row: &Row, is_recent: bool) -> Option<bool> {
-        let id = ServiceId {
-            cluster: row.cluster.clone()?,
-            service: ServiceName::new(&row.id),
-        };
+        let id = ServiceId::new(row.cluster.as_ref()?, ServiceName::new(&row.id));
         let (covered, service) = (
             *self
                 .impact

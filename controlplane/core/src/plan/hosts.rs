@@ -5,9 +5,7 @@ use imbl::ordmap::DiffItem;
 
 use crate::id::ContainerInstanceId;
 use crate::state::service::{Activity, DeploymentChange, HookStatus, Service};
-use crate::state::task::{
-    DesiredStatus, HealthStatus, LastStatus, TargetHealth, Task, TaskStateChange,
-};
+use crate::state::task::{DesiredStatus, HealthStatus, LastStatus, TargetHealth, Task};
 use crate::{ClusterState, Command, Timestamp};
 
 /// Returns the next report for each task that has changed since the `answered` state.
@@ -62,23 +60,8 @@ fn report(state: &ClusterState, task: &Task, at: Timestamp) -> Option<Command> {
 }
 
 fn observed(task: &Task, last_status: LastStatus, at: Timestamp) -> Command {
-    let change = TaskStateChange {
-        task: task.id.clone(),
-        container_instance: task.container_instance.clone(),
-        last_status,
-        containers: task.containers.clone(),
-        health: HealthStatus::Healthy,
-        times: task.times,
-        stop_code: None,
-        stopped_reason: None,
-        address: None,
-        ports: None,
-        unclean_stop: None,
-    };
-    Command::SubmitTaskStateChanges {
-        changes: vec![change],
-        at,
-    }
+    let changes = vec![task.report(last_status, HealthStatus::Healthy)];
+    Command::SubmitTaskStateChanges { changes, at }
 }
 
 /// Returns the confirmation that a deployment is waiting for: its hook succeeded, or the load balancers applied its
@@ -97,12 +80,7 @@ pub(super) fn consent(service: &Service, at: Timestamp) -> Option<Command> {
         Activity::ShiftTest | Activity::Shift { .. } => DeploymentChange::FinishStep { step },
         Activity::Hook(_) | Activity::ScaleUp | Activity::Bake { .. } => return None,
     };
-    Some(Command::ChangeDeployment {
-        service: service.id.clone(),
-        deployment: deployment.id,
-        change,
-        at,
-    })
+    Some(service.change_deployment(deployment.id, change, at))
 }
 
 /// Simulates losing a host: its agent disconnects and its targets time out.
@@ -131,6 +109,5 @@ pub(super) fn loss(state: &ClusterState, id: &ContainerInstanceId, at: Timestamp
 }
 
 pub(super) fn is_reached(state: &ClusterState, task: &Task) -> bool {
-    let instance = state.container_instances.get(&task.container_instance);
-    instance.is_some_and(|instance| instance.agent_connected)
+    state.is_connected(&task.container_instance)
 }

@@ -18,13 +18,7 @@ pub(super) fn step(state: &ClusterState, now: Timestamp) -> Vec<Command> {
         Phase::Ready | Phase::Stopping | Phase::Done | Phase::Failed(_) => None,
     });
     commands.extend(reports.map(|change| change.at(now)));
-    let planner = Planner {
-        state,
-        now,
-        id: state.version,
-        is_automatic: true,
-        is_forced: false,
-    };
+    let planner = Planner::automatic(state, now, state.version);
     if state.storage.jobs.is_empty()
         && let Some(job) = state
             .volumes

@@ -25,13 +25,10 @@ pub fn lost_majority(
 
     let (name, current) = (&id.service, active(before, id));
     let predecessor = before
-        .services
-        .values()
+        .active_services()
         .filter(|_| current.is_none())
         .find(|other| {
-            other.status == ServiceStatus::Active
-                && !other.completed.is_empty()
-                && !replica_volumes(before, other).is_disjoint(&members)
+            !other.completed.is_empty() && !replica_volumes(before, other).is_disjoint(&members)
         });
     if let Some(old) = predecessor.map(|other| &other.id.service) {
         return Some(format!(
@@ -67,10 +64,7 @@ pub fn emptied_volume(
 ) -> Option<String> {
     let service = active(after, id)?;
     let new = mounts(after, service);
-    let volume = |name: &str| VolumeId {
-        cluster: id.cluster.clone(),
-        name: name.to_owned(),
-    };
+    let volume = |name: &str| VolumeId::new(&id.cluster, name);
     let exists = |name: &str| before.volumes.contains_key(&volume(name));
     // The service itself or a job of the release can copy the files.
     let is_mounted = |name: &str| {

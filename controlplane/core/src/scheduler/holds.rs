@@ -180,10 +180,7 @@ fn vacancies<'a>(state: &'a ClusterState, service: &'a Service) -> Vec<Claim<'a>
 
     // Within one millisecond, a stop precedes the start of its successor.
     let mut history = Vec::new();
-    for task in state
-        .live_tasks_of(&service.id)
-        .chain(state.stopped_tasks_of(&service.id))
-    {
+    for task in state.known_tasks_of(&service.id) {
         let started_at = task.settings.placed_at.unwrap_or(task.created_at).0;
         let left_at = task
             .stopping_at

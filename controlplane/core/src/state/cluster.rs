@@ -5,7 +5,6 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
-use super::container_instance::InstanceStatus;
 use super::keys::ServiceKey;
 use super::service::CapacityProvider;
 use super::task::LastStatus;
@@ -78,8 +77,7 @@ impl ClusterState {
     #[must_use]
     pub fn cluster_counts(&self, cluster: &ClusterName) -> ClusterCounts {
         let mut counts = ClusterCounts::default();
-        let instances = self.container_instances.values();
-        for instance in instances.filter(|instance| instance.status != InstanceStatus::Inactive) {
+        for instance in self.registered_hosts() {
             counts.container_instances += usize::from(instance.cluster == *cluster);
             let tasks = self.live_tasks_on(&instance.id);
             for task in tasks.filter(|task| task.cluster == *cluster) {

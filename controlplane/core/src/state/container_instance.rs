@@ -242,11 +242,15 @@ impl ClusterState {
 
     /// Returns the registered instances on the host that has this address or DNS name.
     pub fn agents_at<'a>(&'a self, host: &'a str) -> impl Iterator<Item = &'a ContainerInstance> {
-        let agents = self.container_instances.values().map(AsRef::as_ref);
-        agents.filter(move |agent: &&ContainerInstance| {
-            agent.status != InstanceStatus::Inactive
-                && (host == agent.address || host.split('.').next() == Some(&agent.host_name))
+        self.registered_hosts().filter(move |agent| {
+            host == agent.address || host.split('.').next() == Some(&agent.host_name)
         })
+    }
+
+    /// Returns the instances of all clusters that are not deregistered.
+    pub(crate) fn registered_hosts(&self) -> impl Iterator<Item = &ContainerInstance> {
+        let hosts = self.container_instances.values().map(|host| &**host);
+        hosts.filter(|host| host.status != InstanceStatus::Inactive)
     }
 
     /// Returns a host's name, or its ID if the host is forgotten.

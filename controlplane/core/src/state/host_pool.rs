@@ -4,7 +4,7 @@
 //! cluster: only that cluster lists it, drains it and runs daemons on it.
 
 use super::ClusterState;
-use super::container_instance::{ContainerInstance, InstanceStatus};
+use super::container_instance::ContainerInstance;
 use crate::id::ClusterName;
 use crate::state::document::host_group::HostGroup;
 
@@ -17,12 +17,8 @@ impl ClusterState {
         &self,
         cluster: &ClusterName,
     ) -> impl Iterator<Item = &ContainerInstance> {
-        let hosts = self
-            .container_instances
-            .values()
-            .map(AsRef::<ContainerInstance>::as_ref);
-        hosts
-            .filter(move |host| host.cluster == *cluster && host.status != InstanceStatus::Inactive)
+        self.registered_hosts()
+            .filter(move |host| host.cluster == *cluster)
     }
 
     /// Returns the cluster whose hosts `cluster` is allowed to borrow, even while it has hosts of its own.
@@ -47,8 +43,7 @@ impl ClusterState {
     /// Returns whether no host's disk has this size. It is false while any host has not reported its disk.
     #[must_use]
     pub fn exceeds_every_disk(&self, size_gib: u32) -> bool {
-        let hosts = self.container_instances.values();
-        let hosts = hosts.filter(|host| host.status != InstanceStatus::Inactive);
+        let hosts = self.registered_hosts();
         let disks = hosts.map(|host| host.attribute(DISK_ATTRIBUTE)?.parse::<u32>().ok());
         let largest = Option::<Vec<_>>::from_iter(disks).and_then(|disks| disks.into_iter().max());
         largest.is_some_and(|largest| size_gib > largest)

@@ -155,13 +155,7 @@ impl Secret {
 
     /// Points a stage to a version. Moving `AWSCURRENT` labels the old version `AWSPREVIOUS`.
     pub(crate) fn point(&mut self, stage: String, version: &str) -> Result<(), Rejection> {
-        check(
-            "VersionStage",
-            &stage,
-            1..=MAX_STAGE_LENGTH,
-            "letters, digits and /_+=.@-",
-            |byte| byte.is_ascii_alphanumeric() || b"/_+=.@-".contains(&byte),
-        )?;
+        check("VersionStage", &stage, MAX_STAGE_LENGTH, "/_+=.@-")?;
         let is_current = stage == CURRENT;
         let before = self.stages.insert(stage, version.to_owned());
         if is_current
@@ -199,16 +193,15 @@ impl ClusterState {
 pub(crate) fn check(
     field: &str,
     text: &str,
-    length: std::ops::RangeInclusive<usize>,
-    letters: &str,
-    is_letter: impl Fn(u8) -> bool,
+    max: usize,
+    punctuation: &str,
 ) -> Result<(), Rejection> {
-    if length.contains(&text.len()) && text.bytes().all(is_letter) {
+    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || punctuation.contains(letter);
+    if (1..=max).contains(&text.len()) && text.chars().all(is_allowed) {
         return Ok(());
     }
-    let (min, max) = (length.start(), length.end());
     Err(Rejection::invalid(format!(
-        "{field} must have {min} to {max} of {letters}."
+        "{field} must have 1 to {max} of letters, digits and {punctuation}."
     )))
 }
 

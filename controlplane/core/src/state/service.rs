@@ -371,11 +371,7 @@ impl Service {
     /// Returns the ID of the request that started a deployment.
     #[must_use]
     pub fn request_id_of(&self, id: DeploymentId) -> Option<&str> {
-        let deployment = self
-            .deployments
-            .iter()
-            .find(|deployment| deployment.id == id)?;
-        deployment.request_id.as_deref()
+        self.deployment(id)?.request_id.as_deref()
     }
 
     /// Returns the newest deployment.

@@ -360,34 +360,66 @@ impl Task {
             container.last_status = LastStatus::Stopped;
         }
         TaskStateChange {
-            task: self.id.clone(),
-            container_instance: self.container_instance.clone(),
-            last_status: LastStatus::Stopped,
             containers,
-            health: HealthStatus::Unknown,
             times: TaskTimes {
                 stopped: Some(at),
                 ..self.times
             },
             stop_code: Some(code),
             stopped_reason: Some(reason.to_owned()),
+            ..self.report(LastStatus::Stopped, HealthStatus::Unknown)
+        }
+    }
+
+    /// Returns an agent's report that changes only the status and the health of the task.
+    pub(crate) fn report(&self, last_status: LastStatus, health: HealthStatus) -> TaskStateChange {
+        TaskStateChange {
+            task: self.id.clone(),
+            container_instance: self.container_instance.clone(),
+            last_status,
+            containers: self.containers.clone(),
+            health,
+            times: self.times,
+            stop_code: None,
+            stopped_reason: None,
             address: None,
             ports: None,
             unclean_stop: None,
         }
     }
 
+    /// Returns the request that places this standalone task on an instance, with no fallback instances.
+    pub(crate) fn placed_on(&self, container_instance: ContainerInstanceId) -> NewTask {
+        NewTask {
+            id: self.id.clone(),
+            cluster: self.cluster.clone(),
+            task_definition: self.task_definition.clone(),
+            container_instance,
+            service: None,
+            group: Some(self.group.clone()),
+            started_by: self.started_by.clone(),
+            overrides: self.overrides.clone(),
+            settings: TaskSettings {
+                fallback_instances: Vec::new(),
+                ..self.settings.clone()
+            },
+        }
+    }
+
     pub(crate) fn stop_step(&self) -> Step {
         Step::StopTask(self.cluster.clone(), self.id.clone())
+    }
+
+    pub(crate) fn port_bindings(&self) -> impl Iterator<Item = &PortBinding> {
+        let containers = self.containers.iter();
+        containers.flat_map(|container| &container.port_bindings)
     }
 }
 
 impl ClusterState {
     /// Returns `false` if the task has been told to stop but its agent is disconnected and cannot report the stop.
     pub(crate) fn can_report_stop(&self, task: &Task) -> bool {
-        let instance = self.container_instances.get(&task.container_instance);
-        task.instruction() == DesiredStatus::Running
-            || instance.is_some_and(|instance| instance.agent_connected)
+        task.instruction() == DesiredStatus::Running || self.is_connected(&task.container_instance)
     }
 
     /// Returns whether a release or a schedule still waits for its task. On a lost host, only a user can end the wait, because the task

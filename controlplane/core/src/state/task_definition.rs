@@ -171,6 +171,16 @@ pub struct NewTaskDefinition {
 }
 
 impl NewTaskDefinition {
+    pub(crate) fn port_mappings(&self) -> impl Iterator<Item = &PortMapping> {
+        let containers = self.containers.iter();
+        containers.flat_map(|container| &container.port_mappings)
+    }
+
+    pub(crate) fn requires_fargate(&self) -> bool {
+        let mut compatibilities = self.requires_compatibilities.iter();
+        compatibilities.any(|compatibility| compatibility == "FARGATE")
+    }
+
     /// Counts the GPUs of all containers.
     #[must_use]
     pub fn gpus(&self) -> u32 {
@@ -210,12 +220,6 @@ impl TaskDefinition {
     #[must_use]
     pub fn reservation(&self) -> Resources {
         let content = &self.content;
-        let memory: fn(&ContainerDefinition) -> u32 = |container| {
-            container
-                .memory_reservation_mib
-                .or(container.memory_mib)
-                .unwrap_or(0)
-        };
         let sum = |amount: fn(&ContainerDefinition) -> u32| {
             content
                 .containers
@@ -223,15 +227,14 @@ impl TaskDefinition {
                 .map(amount)
                 .fold(0, u32::saturating_add)
         };
-        let ports = content
-            .containers
-            .iter()
-            .flat_map(|container| &container.port_mappings);
+        let ports = content.port_mappings();
         Resources {
             cpu_units: content
                 .cpu_units
                 .unwrap_or_else(|| sum(|container| container.cpu_units)),
-            memory_mib: content.memory_mib.unwrap_or_else(|| sum(memory)),
+            memory_mib: content
+                .memory_mib
+                .unwrap_or_else(|| sum(validate::reserved_memory)),
             gpus: content.gpus(),
             gpu_ids: BTreeSet::new(),
             ports: ports

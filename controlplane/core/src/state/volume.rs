@@ -59,12 +59,7 @@ impl TaskDefinition {
             .content
             .shared_volumes()
             .filter_map(|name| self.content.volume_name(name, replica));
-        names
-            .map(|name| VolumeId {
-                cluster: cluster.clone(),
-                name,
-            })
-            .collect()
+        names.map(|name| VolumeId::new(cluster, name)).collect()
     }
 }
 
@@ -157,8 +152,7 @@ impl ClusterState {
 
     /// Explains how to stop the task that is using the volume.
     fn advice(&self, task: &Task) -> String {
-        let instance = self.container_instances.get(&task.container_instance);
-        if !instance.is_some_and(|instance| instance.agent_connected) {
+        if !self.is_connected(&task.container_instance) {
             return format!(
                 ", and the agent of its host is not connected. If the host is lost, {FAIL_OVER}, or deregister container instance {} by force.",
                 task.container_instance

@@ -57,15 +57,11 @@ pub fn monitor(
     });
     let mut commands: Vec<_> = receipts.collect();
     if fails_probation(state, service, now) {
-        commands.push(Command::ChangeDeployment {
-            service: service.id.clone(),
-            deployment: service.primary().id,
-            change: DeploymentChange::Fail {
-                failure: Failure::Crashes,
-                rollback: Some(reported.deployment_id()),
-            },
-            at: now,
-        });
+        let change = DeploymentChange::Fail {
+            failure: Failure::Crashes,
+            rollback: Some(reported.deployment_id()),
+        };
+        commands.push(service.change_deployment(service.primary().id, change, now));
         return commands;
     }
     let in_progress = service.deployment_in_progress();
@@ -74,13 +70,8 @@ pub fn monitor(
     };
 
     let evidence = reported.evidence(deployment);
-    let command =
-        change(state, service, &evidence, now, reported).map(|change| Command::ChangeDeployment {
-            service: service.id.clone(),
-            deployment: deployment.id,
-            change,
-            at: now,
-        });
+    let command = change(state, service, &evidence, now, reported)
+        .map(|change| service.change_deployment(deployment.id, change, now));
     commands.extend(command.or_else(|| withholding::switch(state, service, &evidence, now)));
     commands
 }

@@ -34,7 +34,7 @@ pub(crate) fn is_unsafe(
     };
 
     // Stopped tasks are forgotten, so only evidence that the older revision was the last to run makes it safe.
-    let tasks = state.live_tasks_of(id).chain(state.stopped_tasks_of(id));
+    let tasks = state.known_tasks_of(id);
     let last = tasks
         .filter(|task| task.stop_code != Some(StopCode::TaskFailedToStart))
         .max_by_key(|task| task.created_at);

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::ClusterState;
 use crate::id::{ClusterName, VolumeId};
-use crate::state::service::{Service, ServiceStatus};
+use crate::state::service::Service;
 use crate::state::task_definition::{TaskDefinition, VolumeSource};
 
 /// A revision of a service, one of its numbered replicas, a schedule, or a standalone task.
@@ -29,9 +29,8 @@ pub(super) struct Group<'a> {
 pub fn users<'a>(state: &'a ClusterState, cluster: &ClusterName) -> Vec<User<'a>> {
     let mut users = Vec::new();
     for service in state
-        .services
-        .values()
-        .filter(|service| service.id.cluster == *cluster && service.status == ServiceStatus::Active)
+        .active_services()
+        .filter(|service| service.id.cluster == *cluster)
     {
         for (position, deployment) in service.deployments.iter().enumerate() {
             let Some(definition) = state.task_definitions.get(&deployment.task_definition) else {

@@ -28,21 +28,14 @@ pub(super) fn peers<'a>(
         .and_then(|volume| state.container_instances.get(&volume.container_instance));
     let is_peer = |host: &ContainerInstance| host.attribute(CAPABILITY) == Some(PEER);
     let cluster = state.host_cluster(&id.cluster);
-    state
-        .container_instances
-        .values()
-        .map(AsRef::as_ref)
-        .filter(move |host: &&ContainerInstance| {
-            // The replacement of a lost host may have its address.
-            let is_other = own.is_none_or(|own| {
-                own.id != host.id
-                    && (!own.agent_connected || is_peer(own) && own.address != host.address)
-            });
-            host.cluster == *cluster
-                && host.status != InstanceStatus::Inactive
-                && is_peer(host)
-                && is_other
-        })
+    state.registered_hosts().filter(move |host| {
+        // The replacement of a lost host may have its address.
+        let is_other = own.is_none_or(|own| {
+            own.id != host.id
+                && (!own.agent_connected || is_peer(own) && own.address != host.address)
+        });
+        host.cluster == *cluster && is_peer(host) && is_other
+    })
 }
 
 /// Returns where a volume's next snapshot goes, unless that would be its own host.

@@ -29,7 +29,18 @@ pub struct Planner<'a> {
     pub is_forced: bool,
 }
 
-impl Planner<'_> {
+impl<'a> Planner<'a> {
+    /// Returns a planner for a job that no user asked for.
+    pub(crate) fn automatic(state: &'a ClusterState, now: Timestamp, id: u64) -> Self {
+        Self {
+            state,
+            now,
+            id,
+            is_automatic: true,
+            is_forced: false,
+        }
+    }
+
     /// Fails if no job could ever copy a volume.
     pub fn check_supported(&self, id: &VolumeId) -> Result<(), Rejection> {
         self.check_capability(&self.state.volume(id)?.container_instance)?;

@@ -90,13 +90,7 @@ pub fn start_due_jobs(
     new_id: &mut dyn FnMut() -> u64,
 ) -> Vec<Command> {
     let now = conditions.now;
-    let mut planner = || Planner {
-        state,
-        now,
-        id: new_id(),
-        is_automatic: true,
-        is_forced: false,
-    };
+    let mut planner = || Planner::automatic(state, now, new_id());
     let is_waiting = |failure: &Option<Failure>| {
         failure
             .as_ref()
@@ -300,13 +294,7 @@ pub(crate) fn failover_obstacle(state: &ClusterState, id: &VolumeId) -> Option<S
 
 /// Returns whether a task on a draining host keeps running until a move of its volumes stops it.
 pub(crate) fn will_move(state: &ClusterState, task: &Task, now: Timestamp) -> bool {
-    let planner = Planner {
-        state,
-        now,
-        id: 0,
-        is_automatic: true,
-        is_forced: false,
-    };
+    let planner = Planner::automatic(state, now, 0);
     let volumes = state.volumes_of(task);
     state
         .container_instances

@@ -181,11 +181,7 @@ impl ClusterState {
             TargetHealth::Healthy => self.note_checked(task, at),
             TargetHealth::Unhealthy { description, .. } => {
                 let arn = self.arns().target_group(group);
-                let port = task
-                    .containers
-                    .iter()
-                    .flat_map(|container| &container.port_bindings)
-                    .next();
+                let port = task.port_bindings().next();
                 let port = port.map_or(0, |binding| binding.host_port);
                 let message = format!(
                     "(task {}) (instance {}) (port {port}) is unhealthy in (target-group {arn}) due to (reason {description})",

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::id::{ContainerInstanceId, TaskId};
-use crate::state::task::{DesiredStatus, LastStatus, NewTask, Task, TaskSettings};
+use crate::state::task::{DesiredStatus, LastStatus, Task};
 use crate::state::task_definition::TaskDefinition;
 use crate::{ClusterState, Event, Rejection, Timestamp};
 
@@ -74,21 +74,7 @@ impl ClusterState {
         self.release_address(task, at);
         self.touch_instance(&task.container_instance);
         self.tasks.remove(&task.id);
-        let placement = NewTask {
-            id: task.id.clone(),
-            cluster: task.cluster.clone(),
-            task_definition: task.task_definition.clone(),
-            container_instance: host,
-            service: None,
-            group: Some(task.group.clone()),
-            started_by: task.started_by.clone(),
-            overrides: task.overrides.clone(),
-            settings: TaskSettings {
-                fallback_instances: Vec::new(),
-                ..task.settings.clone()
-            },
-        };
-        let events = self.start_placed_tasks(vec![placement], at)?;
+        let events = self.start_placed_tasks(vec![task.placed_on(host)], at)?;
         Arc::make_mut(&mut self.tasks[&task.id]).created_at = task.created_at;
         Ok(events)
     }

@@ -87,10 +87,7 @@ impl ClusterState {
     fn fails_checks(&self, id: &TaskId, at: Timestamp) -> bool {
         let task = self.tasks.get(id);
         // A lost host must not count against the revision.
-        let task = task.filter(|task| {
-            let instance = self.container_instances.get(&task.container_instance);
-            instance.is_some_and(|instance| instance.agent_connected)
-        });
+        let task = task.filter(|task| self.is_connected(&task.container_instance));
         let service = task.and_then(|task| self.service_of(task));
         task.zip(service).is_some_and(|(task, service)| {
             matches!(fitness(self, service, task, at), Fitness::Unhealthy(_))

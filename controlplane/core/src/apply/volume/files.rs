@@ -1,7 +1,5 @@
 //! Switches a volume to other files, and tells hosts which files to delete.
 
-use std::sync::Arc;
-
 use crate::id::{ContainerInstanceId, TaskId, VolumeId};
 use crate::state::task::{LastStatus, StopCode};
 use crate::state::volume::policy::Protection;
@@ -175,9 +173,7 @@ impl ClusterState {
     /// Marks files for deletion by their host.
     pub(in crate::apply) fn discard(&mut self, volume: VolumeFiles, at: Timestamp) {
         self.forget_removed_volumes(|_, removed| removed.0 + REMOVED_FOR_MS < at.0);
-        if let Some(instance) = self.container_instances.get_mut(&volume.container_instance) {
-            Arc::make_mut(instance).desired_version = self.version;
-        }
+        self.touch_instance(&volume.container_instance);
         self.end_dispute_of(&volume);
         self.removed_volumes.insert(volume, at);
     }

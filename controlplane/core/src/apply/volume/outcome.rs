@@ -293,11 +293,7 @@ impl ClusterState {
 
     pub(super) fn fence(&mut self, id: &TaskId) {
         let task = &self.tasks[id];
-        let bound = task
-            .containers
-            .iter()
-            .flat_map(|container| &container.port_bindings)
-            .map(|binding| binding.host_port);
+        let bound = task.port_bindings().map(|binding| binding.host_port);
         let host_ports = bound
             .chain(task.reserved.ports.iter().map(|(_, port)| *port))
             .collect();

@@ -93,8 +93,7 @@ mod tests {
 
     use super::*;
     use crate::Command;
-    use crate::state::document::Document;
-    use crate::state::document::DocumentId;
+    use crate::state::document::{Document, DocumentId};
 
     #[test]
     fn a_group_role_needs_an_unexpired_login_at_the_current_provider() {

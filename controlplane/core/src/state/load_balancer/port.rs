@@ -4,7 +4,7 @@
 //! network namespace with one.
 
 use super::super::ClusterState;
-use super::super::container_instance::{ContainerInstance, InstanceStatus};
+use super::super::container_instance::ContainerInstance;
 use super::super::task::Task;
 use crate::resources::{Protocol, Resources};
 use crate::{Exception, Rejection};
@@ -56,13 +56,8 @@ impl ClusterState {
     }
 
     fn instances_with_load_balancer(&self) -> impl Iterator<Item = &ContainerInstance> {
-        let instances = self
-            .container_instances
-            .values()
-            .map(AsRef::<ContainerInstance>::as_ref);
-        instances.filter(|instance| {
-            instance.status != InstanceStatus::Inactive && self.has_load_balancer(instance)
-        })
+        self.registered_hosts()
+            .filter(|instance| self.has_load_balancer(instance))
     }
 
     fn has_load_balancer(&self, instance: &ContainerInstance) -> bool {
@@ -73,10 +68,7 @@ impl ClusterState {
 }
 
 fn has(task: &Task, port: (Protocol, u16)) -> bool {
-    let mut bindings = task
-        .containers
-        .iter()
-        .flat_map(|container| &container.port_bindings);
+    let mut bindings = task.port_bindings();
     task.reserved.ports.contains(&port)
         || bindings.any(|binding| (binding.protocol, binding.host_port) == port)
 }

@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 use super::{Location, Registry, Severity};
 use crate::advice::DESCRIBE_REGISTRY;
 use crate::state::registry::{check_address, check_repository_name, is_at_ecr};
-use crate::state::service::ServiceStatus;
 use crate::{ClusterState, Rejection, Timestamp, bucket_url};
 
 /// Limit on addresses and, separately, on cache rules.
@@ -142,10 +141,7 @@ impl ClusterState {
         if before.addresses.is_subset(&after.addresses) {
             return Ok(());
         }
-        let services = self
-            .services
-            .values()
-            .filter(|service| service.status == ServiceStatus::Active);
+        let services = self.active_services();
         let deployed: BTreeSet<_> = services
             .flat_map(|service| &service.deployments)
             .map(|deployment| &deployment.task_definition)

@@ -7,7 +7,7 @@ use super::{Digest, Reference};
 use crate::id::{ServiceId, TaskDefinitionId, TaskId};
 use crate::state::keys::{RevisionKey, short_repository};
 use crate::state::registry::Contents;
-use crate::state::service::{Deployment, ServiceStatus};
+use crate::state::service::Deployment;
 use crate::state::task::DesiredStatus;
 use crate::{ClusterState, Exception, Rejection};
 
@@ -49,11 +49,7 @@ impl Users {
                 &User::TaskDefinition((*id).clone()),
             );
         }
-        for service in state
-            .services
-            .values()
-            .filter(|service| service.status == ServiceStatus::Active)
-        {
+        for service in state.active_services() {
             for deployment in &service.deployments {
                 users.add_deployment(&named, deployment, &User::Service(service.id.clone()));
                 users.deployed.extend(resolved(&named, deployment));

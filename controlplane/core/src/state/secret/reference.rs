@@ -7,7 +7,6 @@ use crate::arn::{self, secret_suffix};
 use crate::id::{Family, ParameterName, SecretName};
 use crate::state::sealed::Sealed;
 use crate::state::secret::SecretVersion;
-use crate::state::service::ServiceStatus;
 use crate::state::task_definition::TaskDefinition;
 use crate::{ClusterState, advice};
 
@@ -118,12 +117,12 @@ impl ClusterState {
             containers.any(|container| container.secret_references().any(is_secret))
         };
 
-        let service = self.services.values().find(|service| {
+        let service = self.active_services().find(|service| {
             let mut revisions = service
                 .deployments
                 .iter()
                 .filter_map(|deployment| self.task_definitions.get(&deployment.task_definition));
-            service.status == ServiceStatus::Active && revisions.any(needs_secret)
+            revisions.any(needs_secret)
         });
         let schedule = self.schedules.iter().find(|(_, schedule)| {
             let request: serde_json::Value = schedule.request.parse().unwrap_or_default();

@@ -11,10 +11,7 @@ impl Service {
         id: DeploymentId,
         definition: &TaskDefinition,
     ) -> Vec<Requirement> {
-        let deployment = self
-            .deployments
-            .iter()
-            .find(|deployment| deployment.id == id);
+        let deployment = self.deployment(id);
         let architecture = deployment.and_then(|deployment| deployment.architecture);
         let mut required = definition.requirements();
         required.extend(architecture.map(Requirement::from));

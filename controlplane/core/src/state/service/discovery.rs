@@ -102,11 +102,7 @@ impl Service {
     /// Returns the Service Connect configuration of a task's deployment, so that changes roll out with the tasks.
     #[must_use]
     pub fn service_connect_of(&self, task: &Task) -> Option<&ServiceConnect> {
-        let own = task.deployment()?;
-        let deployment = self
-            .deployments
-            .iter()
-            .find(|deployment| deployment.id == own);
+        let deployment = self.deployment(task.deployment()?);
         let former = deployment.and_then(|deployment| deployment.connectivity.as_ref());
         former
             .map_or(&self.spec.settings.service_connect, |connectivity| {
@@ -120,11 +116,7 @@ impl ClientAlias {
     /// Returns the port that clients connect to, and the container's port that it leads to.
     #[must_use]
     pub fn ports(&self, definition: &TaskDefinition) -> Option<(u16, u16)> {
-        let mut mappings = definition
-            .content
-            .containers
-            .iter()
-            .flat_map(|container| &container.port_mappings);
+        let mut mappings = definition.content.port_mappings();
         let own = mappings
             .find(|mapping| mapping.name.as_ref() == Some(&self.port_name))?
             .container_port;
@@ -174,11 +166,7 @@ impl ServiceSettings {
                 "serviceConnectConfiguration may have at most {MAX_ALIASES} aliases."
             ));
         }
-        let mappings = definition
-            .content
-            .containers
-            .iter()
-            .flat_map(|container| &container.port_mappings);
+        let mappings = definition.content.port_mappings();
         let mut leads_to: BTreeMap<u16, u16> = mappings
             .map(|mapping| (mapping.container_port, mapping.container_port))
             .collect();

@@ -5,13 +5,15 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Deployment, Service, ServiceLoadBalancer, ServiceSpec, ServiceStatus};
-use crate::id::{ServiceName, TargetGroupName};
-use crate::state::ClusterState;
+use super::{
+    Deployment, DeploymentChange, Service, ServiceLoadBalancer, ServiceSpec, ServiceStatus,
+};
+use crate::id::{DeploymentId, ServiceName, TargetGroupName};
 use crate::state::document::{project, stack};
 use crate::state::keys::{ServiceKey, SitePart};
 use crate::state::target_group::{TargetGroupSpec, TargetHealthCheck};
 use crate::state::task::Task;
+use crate::{ClusterState, Command, Timestamp};
 
 /// How the tasks of one deployment are routed and checked. The primary deployment follows the service and its target groups instead.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,10 +80,26 @@ pub enum Withheld {
 
 impl Service {
     pub(crate) fn deployment_of(&self, task: &Task) -> Option<&Deployment> {
-        let id = task.deployment()?;
-        self.deployments
-            .iter()
-            .find(|deployment| deployment.id == id)
+        self.deployment(task.deployment()?)
+    }
+
+    pub(crate) fn deployment(&self, id: DeploymentId) -> Option<&Deployment> {
+        self.deployments.iter().find(|other| other.id == id)
+    }
+
+    /// Returns the command that makes a change to one of the service's deployments.
+    pub(crate) fn change_deployment(
+        &self,
+        deployment: DeploymentId,
+        change: DeploymentChange,
+        at: Timestamp,
+    ) -> Command {
+        Command::ChangeDeployment {
+            service: self.id.clone(),
+            deployment,
+            change,
+            at,
+        }
     }
 
     /// Returns the target groups and ports of a task's own revision.

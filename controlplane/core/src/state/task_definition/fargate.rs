@@ -86,11 +86,7 @@ impl NewTaskDefinition {
     }
 
     pub(super) fn check_fargate(&self) -> Result<(), Rejection> {
-        if !self
-            .requires_compatibilities
-            .iter()
-            .any(|compatibility| compatibility == "FARGATE")
-        {
+        if !self.requires_fargate() {
             return Ok(());
         }
         if self.network_mode != NetworkMode::Awsvpc {

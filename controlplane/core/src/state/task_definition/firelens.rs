@@ -225,27 +225,7 @@ impl NewTaskDefinition {
                 continue;
             };
             needed.push(name);
-            open.extend(
-                container
-                    .advanced
-                    .depends_on
-                    .iter()
-                    .map(|dependency| dependency.container.as_str()),
-            );
-            open.extend(
-                container
-                    .advanced
-                    .volumes_from
-                    .iter()
-                    .map(|volumes| volumes.source_container.as_str()),
-            );
-            open.extend(
-                container
-                    .advanced
-                    .links
-                    .iter()
-                    .filter_map(|link| link.split(':').next()),
-            );
+            open.extend(container.waits_for());
         }
         needed
     }

@@ -70,7 +70,7 @@ impl NewTaskDefinition {
 
 impl ContainerDefinition {
     /// Returns the containers that this one depends on.
-    fn waits_for(&self) -> impl Iterator<Item = &str> {
+    pub(super) fn waits_for(&self) -> impl Iterator<Item = &str> {
         let advanced = &self.advanced;
         let depends_on = advanced
             .depends_on

@@ -7,6 +7,7 @@ use std::fmt;
 
 use super::{CpuArchitecture, LogDriver, NetworkMode, OperatingSystemFamily, TaskDefinition};
 use crate::state::container_instance::ContainerInstance;
+use crate::state::volume;
 
 /// The agent gives a task a network namespace with an address of its own.
 const TASK_ADDRESS: &str = "ecs.capability.task-eni";
@@ -94,10 +95,6 @@ impl TaskDefinition {
             attribute,
             value: None,
         };
-        let address = match content.network_mode {
-            NetworkMode::Awsvpc => Some(capability(TASK_ADDRESS)),
-            NetworkMode::Bridge | NetworkMode::Host | NetworkMode::None => None,
-        };
         let logs = content.containers.iter();
         let drivers =
             logs.filter_map(|container| Some(container.log_configuration.as_ref()?.driver));
@@ -127,36 +124,26 @@ impl TaskDefinition {
                 OperatingSystemFamily::Linux => "linux",
             }),
         });
-        let mut all: Vec<_> = address
+        let mut profiles = content.apparmor_profiles();
+        let is_confined = profiles.any(|profile| profile != "unconfined");
+        let capabilities = [
+            (content.network_mode == NetworkMode::Awsvpc, TASK_ADDRESS),
+            (files, ROOT_FILESYSTEM),
+            (advanced, ADVANCED_PARAMETERS),
+            (content.ephemeral_storage_gib.is_some(), EPHEMERAL_STORAGE),
+            (extended, EXTENSIONS),
+            (content.has_status_checks(), STATUS_CHECKS),
+            (content.has_pre_stop(), PRE_STOP),
+            (is_confined, APPARMOR),
+            (content.efs_volumes().next().is_some(), EFS),
+            (content.launch_volume().is_some(), VOLUME_SIZE),
+            (content.has_volume_settings(), volume::CAPABILITY),
+        ];
+        let mut all: Vec<_> = capabilities
             .into_iter()
-            .chain(files.then(|| capability(ROOT_FILESYSTEM)))
-            .chain(advanced.then(|| capability(ADVANCED_PARAMETERS)))
-            .chain(
-                content
-                    .ephemeral_storage_gib
-                    .map(|_| capability(EPHEMERAL_STORAGE)),
-            )
-            .chain(drivers.map(|driver| capability(driver.capability())))
-            .chain(extended.then(|| capability(EXTENSIONS)))
-            .chain(
-                content
-                    .has_status_checks()
-                    .then(|| capability(STATUS_CHECKS)),
-            )
-            .chain(content.has_pre_stop().then(|| capability(PRE_STOP)))
-            .chain(
-                content
-                    .apparmor_profiles()
-                    .filter(|profile| *profile != "unconfined")
-                    .map(|_| capability(APPARMOR)),
-            )
-            .chain(content.efs_volumes().map(|_| capability(EFS)))
-            .chain(content.launch_volume().map(|_| capability(VOLUME_SIZE)))
-            .chain(
-                content
-                    .has_volume_settings()
-                    .then(|| capability(crate::state::volume::CAPABILITY)),
-            )
+            .filter_map(|(is_needed, attribute)| is_needed.then_some(attribute))
+            .chain(drivers.map(LogDriver::capability))
+            .map(capability)
             .chain(architecture)
             .chain(system)
             .collect();

@@ -101,13 +101,11 @@ impl NewTaskDefinition {
             }
             (Some(_) | None, Some(_) | None) => {}
         }
-        let fargate = self.requires_compatibilities.iter();
+
         if container
             .stop_timeout
             .is_some_and(|seconds| seconds > MAX_STOP_TIMEOUT)
-            && fargate
-                .clone()
-                .any(|compatibility| compatibility == "FARGATE")
+            && self.requires_fargate()
         {
             return invalid("'stopTimeout' may be at most 120 seconds on Fargate.");
         }
@@ -238,7 +236,7 @@ impl NewTaskDefinition {
     }
 }
 
-fn reserved_memory(container: &ContainerDefinition) -> u32 {
+pub(super) fn reserved_memory(container: &ContainerDefinition) -> u32 {
     container
         .memory_reservation_mib
         .or(container.memory_mib)

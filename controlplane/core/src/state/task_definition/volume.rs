@@ -142,20 +142,18 @@ impl NewTaskDefinition {
 
     /// Returns the shared volumes except EFS file systems, which are meant for concurrent writers.
     fn single_writer_volumes(&self) -> impl Iterator<Item = &str> {
-        self.volumes
+        self.docker_volumes()
+            .filter(|(_, docker)| docker.shared == Some(true) && !docker.is_remote_mount())
+            .map(|(name, _)| name)
+    }
+
+    /// Returns the name of the volume of each mount point that is not read-only.
+    fn writable_mounts(&self) -> impl Iterator<Item = &str> {
+        self.containers
             .iter()
-            .filter_map(|volume| match &volume.source {
-                VolumeSource::Docker(docker)
-                    if docker.shared == Some(true) && !docker.is_remote_mount() =>
-                {
-                    Some(volume.name.as_str())
-                }
-                VolumeSource::Task
-                | VolumeSource::AtLaunch
-                | VolumeSource::HostPath(_)
-                | VolumeSource::Docker(_)
-                | VolumeSource::Efs(_) => None,
-            })
+            .flat_map(|container| &container.advanced.mount_points)
+            .filter(|point| point.read_only != Some(true))
+            .map(|point| point.source_volume.as_str())
     }
 
     /// Returns whether a task may write to a volume shared with another task of the definition.
@@ -165,22 +163,14 @@ impl NewTaskDefinition {
             return true;
         }
         let shared: BTreeSet<&str> = self.single_writer_volumes().collect();
-        let containers = self.containers.iter();
-        let mut points = containers.flat_map(|container| &container.advanced.mount_points);
-        points.any(|point| {
-            point.read_only != Some(true) && shared.contains(point.source_volume.as_str())
-        })
+        self.writable_mounts().any(|name| shared.contains(name))
     }
 
     /// Returns the names of the shared volumes and the host paths in which a task may store data.
     #[must_use]
     pub fn written_data(&self) -> BTreeSet<&str> {
         let shared: BTreeSet<&str> = self.single_writer_volumes().collect();
-        let containers = self.containers.iter();
-        let points = containers.flat_map(|container| &container.advanced.mount_points);
-        let writable = points.filter(|point| point.read_only != Some(true));
-        let volumes =
-            writable.filter_map(|point| shared.get(point.source_volume.as_str()).copied());
+        let volumes = self.writable_mounts().filter(|name| shared.contains(name));
         let paths = self
             .writable_host_paths()
             .filter(|path| may_hold_data(path));
@@ -199,15 +189,9 @@ impl NewTaskDefinition {
     }
 
     pub fn writable_host_paths(&self) -> impl Iterator<Item = &str> {
-        let containers = self.containers.iter();
-        let points = containers.flat_map(|container| &container.advanced.mount_points);
-        let writable = points.filter(|point| point.read_only != Some(true));
-        writable.filter_map(|point| {
+        self.writable_mounts().filter_map(|name| {
             let mut volumes = self.volumes.iter();
-            match &volumes
-                .find(|volume| volume.name == point.source_volume)?
-                .source
-            {
+            match &volumes.find(|volume| volume.name == name)?.source {
                 VolumeSource::HostPath(path) => Some(path.as_str()),
                 VolumeSource::Task
                 | VolumeSource::AtLaunch

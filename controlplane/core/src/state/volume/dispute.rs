@@ -119,10 +119,7 @@ impl ClusterState {
                 !self.clusters.contains_key(*cluster)
                     || self.may_use_hosts(cluster, &instance.cluster)
             });
-            let id = VolumeId {
-                cluster: cluster.unwrap_or(&instance.cluster).clone(),
-                name: copy.name.clone(),
-            };
+            let id = VolumeId::new(cluster.unwrap_or(&instance.cluster), &copy.name);
             (copy.version < check.lost_versions.end && id.check().is_ok()).then_some((id, copy))
         };
         copies.iter().filter_map(contradiction).collect()

@@ -68,10 +68,7 @@ impl ClusterState {
                     return written.contains(data).then_some(None);
                 }
                 let name = content.volume_name(written.get(data)?, task.settings.replica)?;
-                Some(Some(VolumeId {
-                    cluster: task.cluster.clone(),
-                    name,
-                }))
+                Some(Some(VolumeId::new(&task.cluster, name)))
             });
         keepers.collect()
     }

@@ -38,10 +38,7 @@ impl Planner<'_> {
                 ..self.job(JobKind::Restore, host, vec![self.part(id, Some(source))])
             });
         };
-        let target = VolumeId {
-            cluster: id.cluster.clone(),
-            name: name.to_owned(),
-        };
+        let target = VolumeId::new(&id.cluster, name);
         target.check()?;
         if state.volumes.contains_key(&target) {
             return reject(format!(
