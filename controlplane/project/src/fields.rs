@@ -1,6 +1,6 @@
 //! Splits a request into the fields that a file can own, and joins them again.
 
-mod classes;
+pub(crate) mod classes;
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};

@@ -16,12 +16,9 @@ pub fn planned(project: &Spec, changes: &[Change]) -> (Project, Vec<Resource>) {
     let mut record = project.record.clone();
     // Only when pruning, because a job in a profile that this run omits must not run again later.
     if project.prunes {
-        record.completed_jobs.retain(|family, _| {
-            project
-                .jobs
-                .iter()
-                .any(|job| job.run.task_definition() == family)
-        });
+        record
+            .completed_jobs
+            .retain(|family, _| project.has_job(family));
     }
     let is_own = |change: &&Change| match change.action.verb() {
         Verb::Delete => false,

@@ -245,6 +245,11 @@ impl Spec {
             .find(|service| service.service_name() == name)
     }
 
+    pub(crate) fn has_job(&self, family: &str) -> bool {
+        let mut jobs = self.jobs.iter();
+        jobs.any(|job| job.run.task_definition() == family)
+    }
+
     /// Returns a service's task definition, if the project defines it.
     #[must_use]
     pub fn definition_of(

@@ -105,15 +105,11 @@ fn exclusive_jobs(project: &Spec, current: &Current, change: &Change) -> Vec<Str
         );
     }
 
-    let is_job = |family: &str| {
-        project
-            .jobs
-            .iter()
-            .any(|job| job.run.task_definition() == family)
-    };
     let definitions = project.task_definitions.iter();
     definitions
-        .filter(|definition| is_job(definition.family()) && awaited.contains(definition.family()))
+        .filter(|definition| {
+            project.has_job(definition.family()) && awaited.contains(definition.family())
+        })
         .filter(|job| written_data(job).any(|written| data.iter().any(|own| own == written)))
         .map(|job| job.family().to_owned())
         .collect()

@@ -115,7 +115,7 @@ fn constraint_key(constraint: &ecs::PlacementConstraint) -> &str {
     constraint.r#type()
 }
 
-fn condition_key(condition: &elb::RuleCondition) -> &str {
+pub(crate) fn condition_key(condition: &elb::RuleCondition) -> &str {
     condition
         .http_header_config
         .as_ref()

@@ -90,10 +90,7 @@ fn mark_final(project: &Spec, current: &Current, changes: &mut [Change]) {
         let Some(service) = current.services.get(&change.name) else {
             continue;
         };
-        let becomes_job = project
-            .jobs
-            .iter()
-            .any(|job| job.run.task_definition() == change.name)
+        let becomes_job = project.has_job(&change.name)
             || project
                 .schedules
                 .iter()

@@ -6,13 +6,13 @@ use roadstead_core::state::document::project::slug;
 use roadstead_core::state::load_balancer::HeaderSecret;
 use roadstead_proto::console::ProjectSite;
 use roadstead_proto::elb::{
-    Action, CreateRuleRequest, FixedResponseActionConfig, HttpHeaderConditionConfig,
-    ListenerAttribute, RuleCondition, SourceIpConditionConfig,
+    Action, CreateRuleRequest, HttpHeaderConditionConfig, ListenerAttribute, RuleCondition,
+    SourceIpConditionConfig,
 };
 
 use super::entrances::Entrance;
 use super::hosts::{Host, PathRoute};
-use super::name::{RULE_PRIORITY, listener, redirect};
+use super::name::{RULE_PRIORITY, fixed_response, listener, redirect};
 use super::ports::{self, stable_hash};
 use super::route::Ports;
 use crate::spec::{Listener, Spec};
@@ -289,14 +289,7 @@ fn requirements(route: &PathRoute) -> Vec<RuleCondition> {
 }
 
 fn denial(asks_for_password: bool) -> Action {
-    Action {
-        r#type: Some("fixed-response".to_owned()),
-        fixed_response_config: Some(FixedResponseActionConfig {
-            status_code: Some(if asks_for_password { "401" } else { "403" }.to_owned()),
-            ..Default::default()
-        }),
-        ..Action::default()
-    }
+    fixed_response(if asks_for_password { "401" } else { "403" })
 }
 
 /// Returns the limits that apply to all paths of a host name. Inherited ones win over those in the file.

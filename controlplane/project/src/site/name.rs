@@ -61,10 +61,6 @@ pub fn redirect(host: Option<String>, https_port: i32) -> Action {
 /// Returns a listener that answers 404. It uses HTTPS if it has a certificate.
 #[must_use]
 pub fn empty_listener(port: i32, certificate: Option<&str>) -> CreateListenerRequest {
-    let not_found = FixedResponseActionConfig {
-        status_code: Some("404".to_owned()),
-        ..Default::default()
-    };
     CreateListenerRequest {
         port: Some(port),
         protocol: Some(certificate.map_or("HTTP", |_| "HTTPS").to_owned()),
@@ -72,12 +68,19 @@ pub fn empty_listener(port: i32, certificate: Option<&str>) -> CreateListenerReq
             certificate_arn: Some(arn.to_owned()),
             is_default: None,
         })),
-        default_actions: vec![Action {
-            r#type: Some("fixed-response".to_owned()),
-            fixed_response_config: Some(not_found),
-            ..Action::default()
-        }],
+        default_actions: vec![fixed_response("404")],
         ..Default::default()
+    }
+}
+
+pub(super) fn fixed_response(status: &str) -> Action {
+    Action {
+        r#type: Some("fixed-response".to_owned()),
+        fixed_response_config: Some(FixedResponseActionConfig {
+            status_code: Some(status.to_owned()),
+            ..Default::default()
+        }),
+        ..Action::default()
     }
 }
 

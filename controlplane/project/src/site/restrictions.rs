@@ -11,6 +11,7 @@ use super::entrances::{Entrance, SOURCE_RANGES, has_credential, limits_sources, 
 use super::hosts::Host;
 use super::route::Ports;
 use crate::Spec;
+use crate::fields::classes::condition_key;
 use crate::plan::groups;
 
 const INHERITED_ATTRIBUTES: [&str; 3] = [
@@ -144,7 +145,7 @@ impl Inheritance {
             let added = own.and_then(|own| covering(own, &route.prefix));
             let is_set = |condition: &RuleCondition| {
                 let mut conditions = added.iter().flat_map(|rule| &rule.conditions);
-                conditions.any(|other| subject(other) == subject(condition))
+                conditions.any(|other| condition_key(other) == condition_key(condition))
                     || !self.is_preview
                         && condition.field() == "source-ip"
                         && !route.access.allowed.is_empty()
@@ -169,11 +170,6 @@ impl Inheritance {
         }
         host.denials = others.into_iter().filter_map(denial).collect();
     }
-}
-
-fn subject(condition: &RuleCondition) -> &str {
-    let header = condition.http_header_config.as_ref();
-    header.map_or(condition.field(), |header| header.http_header_name())
 }
 
 fn is_active(attribute: &ListenerAttribute) -> bool {
