@@ -42,11 +42,7 @@ impl Rest {
     /// Caps the rest at `end`.
     #[must_use]
     pub(super) fn at_most_until(self, end: Option<Timestamp>) -> Self {
-        match (self, end) {
-            (Self::No, _) | (_, None) => self,
-            (Self::Until(own), Some(end)) => Self::Until(own.min(end)),
-            (Self::UntilChange, Some(end)) => Self::Until(end),
-        }
+        end.map_or(self, |end| self.min(Self::Until(end)))
     }
 }
 
