@@ -10,8 +10,9 @@ mod expression;
 mod statistic;
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::time::Duration;
+
+use strum::Display;
 
 use crate::id::ServiceId;
 use crate::state::alarm::{AlarmChange, AlarmState, Transition};
@@ -46,11 +47,15 @@ pub type Series = Vec<Option<f64>>;
 pub type Read<'a> = &'a dyn Fn(&Metric, Window) -> Result<Series, String>;
 
 /// The operator that compares a datapoint with the threshold.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Display)]
 pub enum Comparison {
+    #[strum(serialize = "greater than")]
     Greater,
+    #[strum(serialize = "at least")]
     GreaterOrEqual,
+    #[strum(serialize = "less than")]
     Less,
+    #[strum(serialize = "at most")]
     LessOrEqual,
 }
 
@@ -66,17 +71,6 @@ impl Comparison {
             Self::Less => value < threshold,
             Self::LessOrEqual => value <= threshold,
         }
-    }
-}
-
-impl fmt::Display for Comparison {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(match self {
-            Self::Greater => "greater than",
-            Self::GreaterOrEqual => "at least",
-            Self::Less => "less than",
-            Self::LessOrEqual => "at most",
-        })
     }
 }
 

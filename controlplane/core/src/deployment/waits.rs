@@ -1,8 +1,9 @@
 //! The reasons for which a deployment with healthy tasks does not end yet, or keeps its old tasks. Each wait is bounded, and counts as progress.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::time::Duration;
+
+use strum::Display;
 
 use super::evidence::Evidence;
 use super::trial::{MAX_WAIT, Outcome};
@@ -27,32 +28,25 @@ const MAX_PROGRESS_TIMEOUT: Duration = Duration::from_hours(3);
 /// Reaches past a rollback to the deployment that it undid.
 const EARLIER_DEPLOYMENTS: usize = 2;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// Its text completes "waiting for".
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Display)]
 pub enum Wait {
+    #[strum(serialize = "the other changed services to become ready")]
     Dependencies,
+    #[strum(serialize = "a sample of the old version's responses")]
     Baseline,
+    #[strum(serialize = "more requests, because this version has failed some")]
     Errors,
+    #[strum(serialize = "the new tasks to outlive those that crashed")]
     Crashes,
+    #[strum(serialize = "open pages to load their scripts from the old tasks")]
     OpenPages,
+    #[strum(serialize = "the first requests to the new tasks")]
     FirstRequests,
+    #[strum(serialize = "the old tasks to finish their work")]
     Stopping,
+    #[strum(serialize = "the new tasks to run for 40 s, because they have no health check")]
     Probation,
-}
-
-/// Completes "waiting for".
-impl fmt::Display for Wait {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(match self {
-            Self::Dependencies => "the other changed services to become ready",
-            Self::Baseline => "a sample of the old version's responses",
-            Self::Errors => "more requests, because this version has failed some",
-            Self::Crashes => "the new tasks to outlive those that crashed",
-            Self::OpenPages => "open pages to load their scripts from the old tasks",
-            Self::FirstRequests => "the first requests to the new tasks",
-            Self::Stopping => "the old tasks to finish their work",
-            Self::Probation => "the new tasks to run for 40 s, because they have no health check",
-        })
-    }
 }
 
 #[must_use]

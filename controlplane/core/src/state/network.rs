@@ -5,13 +5,13 @@
 mod address;
 mod subnet;
 
-use std::fmt;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use imbl::OrdMap;
 use ipnet::Ipv4Net;
 use serde::{Deserialize, Serialize};
+use strum::Display;
 
 use super::node::{LoadBalancerNode, Location};
 use crate::id::{ContainerInstanceId, NodeId};
@@ -79,21 +79,16 @@ pub enum Mode {
 }
 
 /// How packets of tasks get from one host to another.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Display,
+)]
 pub enum Transport {
+    #[strum(serialize = "routes")]
     Routes,
+    #[strum(serialize = "VXLAN")]
     Vxlan,
+    #[strum(serialize = "WireGuard")]
     WireGuard,
-}
-
-impl fmt::Display for Transport {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(match self {
-            Self::Routes => "routes",
-            Self::Vxlan => "VXLAN",
-            Self::WireGuard => "WireGuard",
-        })
-    }
 }
 
 /// The result of probing between two hosts.

@@ -1,10 +1,9 @@
 //! One change of a release.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use strum::IntoStaticStr;
+use strum::{Display, IntoStaticStr};
 
 use crate::id::{DeploymentId, ServiceName, TargetGroupName, TaskDefinitionId, TaskId};
 use crate::state::sealed::Sealed;
@@ -130,47 +129,31 @@ impl Verb {
     }
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Display)]
+#[strum(serialize_all = "lowercase")]
 pub enum Kind {
     Project,
     Cluster,
     Files,
     Secret,
     Certificate,
+    #[strum(serialize = "task definition")]
     TaskDefinition,
+    #[strum(serialize = "target group")]
     TargetGroup,
+    #[strum(serialize = "load balancer")]
     LoadBalancer,
     Listener,
     Rule,
     Service,
     Job,
     Schedule,
+    #[strum(serialize = "scalable target")]
     ScalableTarget,
+    #[strum(serialize = "scaling policy")]
     ScalingPolicy,
+    #[strum(serialize = "scaling alarm")]
     ScalingAlarm,
+    #[strum(serialize = "scheduled action")]
     ScheduledAction,
-}
-
-impl fmt::Display for Kind {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(match self {
-            Self::Project => "project",
-            Self::Cluster => "cluster",
-            Self::Files => "files",
-            Self::Secret => "secret",
-            Self::Certificate => "certificate",
-            Self::TaskDefinition => "task definition",
-            Self::TargetGroup => "target group",
-            Self::LoadBalancer => "load balancer",
-            Self::Listener => "listener",
-            Self::Rule => "rule",
-            Self::Service => "service",
-            Self::Job => "job",
-            Self::Schedule => "schedule",
-            Self::ScalableTarget => "scalable target",
-            Self::ScalingPolicy => "scaling policy",
-            Self::ScalingAlarm => "scaling alarm",
-            Self::ScheduledAction => "scheduled action",
-        })
-    }
 }
