@@ -115,7 +115,8 @@ pub struct ServiceId {
 }
 
 impl ServiceId {
-    pub(crate) fn new(cluster: &ClusterName, service: ServiceName) -> Self {
+    #[must_use]
+    pub fn new(cluster: &ClusterName, service: ServiceName) -> Self {
         let cluster = cluster.clone();
         Self { cluster, service }
     }
@@ -135,7 +136,8 @@ pub struct VolumeId {
 }
 
 impl VolumeId {
-    pub(crate) fn new(cluster: &ClusterName, name: impl Into<String>) -> Self {
+    #[must_use]
+    pub fn new(cluster: &ClusterName, name: impl Into<String>) -> Self {
         let (cluster, name) = (cluster.clone(), name.into());
         Self { cluster, name }
     }

@@ -226,7 +226,7 @@ impl ClusterState {
         service.is_some_and(|service| service.spec.settings.is_daemon())
     }
 
-    pub(crate) fn active_services(&self) -> impl Iterator<Item = &Arc<Service>> {
+    pub fn active_services(&self) -> impl Iterator<Item = &Arc<Service>> {
         let services = self.services.values();
         services.filter(|service| service.status == ServiceStatus::Active)
     }

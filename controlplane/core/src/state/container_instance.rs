@@ -248,7 +248,7 @@ impl ClusterState {
     }
 
     /// Returns the instances of all clusters that are not deregistered.
-    pub(crate) fn registered_hosts(&self) -> impl Iterator<Item = &ContainerInstance> {
+    pub fn registered_hosts(&self) -> impl Iterator<Item = &ContainerInstance> {
         let hosts = self.container_instances.values().map(|host| &**host);
         hosts.filter(|host| host.status != InstanceStatus::Inactive)
     }

@@ -410,7 +410,7 @@ impl Task {
         Step::StopTask(self.cluster.clone(), self.id.clone())
     }
 
-    pub(crate) fn port_bindings(&self) -> impl Iterator<Item = &PortBinding> {
+    pub fn port_bindings(&self) -> impl Iterator<Item = &PortBinding> {
         let containers = self.containers.iter();
         containers.flat_map(|container| &container.port_bindings)
     }
