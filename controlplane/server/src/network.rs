@@ -67,10 +67,7 @@ pub(crate) fn problems_of(
             )
         }
         Subject::Service(name) => {
-            let service = state.services.get(&ServiceId {
-                cluster: cluster.clone(),
-                service: name.clone(),
-            });
+            let service = state.services.get(&ServiceId::new(cluster, name.clone()));
             let tasks = service
                 .into_iter()
                 .flat_map(|service| state.live_tasks_of(&service.id));

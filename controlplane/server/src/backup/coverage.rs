@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use roadstead_core::ClusterState;
 use roadstead_core::id::VolumeId;
 use roadstead_core::state::registry::{Blob, Digest};
-use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::state::task_definition::may_hold_data;
 use roadstead_proto::console::{BackupGaps, OffHostSnapshot, UncoveredHostPath, UncoveredVolume};
 
@@ -53,10 +52,7 @@ fn host_paths(state: &ClusterState) -> Vec<UncoveredHostPath> {
         }
     }
     let mut in_use = BTreeSet::from_iter(newest.into_values());
-    let services = state
-        .services
-        .values()
-        .filter(|service| service.status == ServiceStatus::Active);
+    let services = state.active_services();
     in_use.extend(services.map(|service| &service.spec.task_definition));
     let tasks = state.tasks.values().filter(|task| !task.stopped());
     in_use.extend(tasks.map(|task| &task.task_definition));

@@ -11,7 +11,6 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use roadstead_client::announcement;
 use roadstead_core::id::TaskId;
-use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::join::Role;
 use roadstead_core::state::restore::Restore;
 use roadstead_core::{ClusterState, Command};
@@ -159,11 +158,8 @@ fn unknown_tasks(state: &ClusterState, agent: &RoleReport) -> Vec<String> {
 
 async fn announce(state: &ClusterState, restore: &Restore, hosts: &Hosts, config: &Config) {
     let Some(remote) = &config.remote else { return };
-    let instances = state.container_instances.values();
-    let absent = instances.filter(|instance| {
-        instance.status != InstanceStatus::Inactive
-            && !hosts.is_attending(Role::Agent, instance.id.as_str())
-    });
+    let instances = state.registered_instances();
+    let absent = instances.filter(|host| !hosts.is_attending(Role::Agent, host.id.as_str()));
     let agents = absent.filter_map(|instance| {
         Some(SocketAddr::new(
             instance.address.parse().ok()?,

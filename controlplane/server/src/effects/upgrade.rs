@@ -12,7 +12,6 @@ use roadstead_core::state::document::user::{OperatorRole, User};
 use roadstead_core::state::document::{self, DocumentKind};
 use roadstead_core::state::principal::{Principal, Session};
 use roadstead_core::state::role::RoleChange;
-use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::{ClusterState, Command};
 use roadstead_proto::ecs::RunTaskRequest;
 use serde_json::{Value, json};
@@ -71,9 +70,7 @@ pub(crate) fn decide(state: &ClusterState) -> Vec<Command> {
 }
 
 fn uses(state: &ClusterState) -> Vec<Use<'_>> {
-    let services = state.services.values();
-    let services = services.filter(|service| service.status == ServiceStatus::Active);
-    let mut uses = Vec::from_iter(services.map(|service| {
+    let mut uses = Vec::from_iter(state.active_services().map(|service| {
         let mut needs = vec![to_update(state, &service.id)];
         needs.extend(to_deploy(state, &service.id.cluster, &service.spec));
         Use {

@@ -6,7 +6,6 @@ use futures_util::{StreamExt as _, stream};
 use roadstead_core::ClusterState;
 use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::network::nodes;
-use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::join::Role;
 use roadstead_proto::console::{InspectHostsRequest, RoleReport};
 use roadstead_proto::maintenance::Inspect;
@@ -97,11 +96,7 @@ impl Hosts {
                 trouble,
             )
         });
-        let instances = state
-            .container_instances
-            .values()
-            .filter(|instance| instance.status != InstanceStatus::Inactive);
-        let agents = instances.map(|instance| {
+        let agents = state.registered_instances().map(|instance| {
             let has_session = leader_term
                 .as_ref()
                 .is_some_and(|leader_term| leader_term.presence.agent(&instance.id).is_some());

@@ -256,10 +256,8 @@ pub(crate) fn names_for(state: &ClusterState, task: &Task) -> Vec<String> {
     );
 
     let is_service = |name: &&str| {
-        let service = state.services.get(&ServiceId {
-            cluster: task.cluster.clone(),
-            service: ServiceName::new(name),
-        });
+        let id = ServiceId::new(&task.cluster, ServiceName::new(name));
+        let service = state.services.get(&id);
         service.is_some_and(|service| service.status != ServiceStatus::Inactive)
     };
     aliases

@@ -119,10 +119,8 @@ fn add_replicas(names: &mut Names, state: &ClusterState) {
     {
         // A service with the same name takes precedence.
         let namesake = task.replica_name().and_then(|name| {
-            state.services.get(&ServiceId {
-                cluster: task.cluster.clone(),
-                service: ServiceName::new(name),
-            })
+            let id = ServiceId::new(&task.cluster, ServiceName::new(name));
+            state.services.get(&id)
         });
         let is_free = |name: &String| {
             !names.records.contains_key(name)

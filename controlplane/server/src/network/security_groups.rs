@@ -17,7 +17,6 @@ use roadstead_core::ClusterState;
 use roadstead_core::network::vpc::Subnets;
 use roadstead_core::network::{Member, nodes};
 use roadstead_core::resources::Protocol;
-use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::document::project::express::is_express;
 use roadstead_core::state::document::vpc::derived_id;
 use roadstead_core::state::keys::LoadBalancerKey;
@@ -54,10 +53,7 @@ impl SecurityGroups {
             load_balancers: load_balancers.clone(),
             hosts: BTreeSet::new(),
         };
-        let instances = state
-            .container_instances
-            .values()
-            .filter(|instance| instance.status != InstanceStatus::Inactive);
+        let instances = state.registered_instances();
         for address in instances.filter_map(|instance| instance.address.parse().ok()) {
             groups.hosts.insert(address);
             groups.join(default_vpc, &[], address);

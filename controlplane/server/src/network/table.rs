@@ -67,10 +67,7 @@ fn published_health_check_port(state: &ClusterState, target: &Target) -> Option<
 fn own_address(state: &ClusterState, from: &Member, target: &Target) -> Option<(String, u32)> {
     let task = state.tasks.get(&TaskId::new(&target.target_id))?;
     let address = task.assigned_address?;
-    let mut bindings = task
-        .containers
-        .iter()
-        .flat_map(|container| &container.port_bindings);
+    let mut bindings = task.port_bindings();
     let published = match target.udp_port {
         0 => (Protocol::Tcp, target.port),
         port => (Protocol::Udp, port),

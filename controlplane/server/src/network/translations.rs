@@ -98,11 +98,7 @@ fn ports_on(state: &ClusterState, host: &Member) -> Vec<Port> {
             .filter_map(|service| service.service_connect_of(task))
             .flat_map(|connect| &connect.aliases);
         let aliases = aliases.filter_map(|alias| alias.ports(definition?));
-        let bindings = task
-            .containers
-            .iter()
-            .flat_map(|container| &container.port_bindings);
-        ports.extend(bindings.map(|binding| {
+        ports.extend(task.port_bindings().map(|binding| {
             Port {
                 protocol: binding.protocol,
                 own: (address, binding.container_port),

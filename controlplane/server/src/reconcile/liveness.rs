@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use roadstead_client::Endpoint;
-use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::{ClusterState, Command};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
@@ -56,21 +55,17 @@ pub(super) fn decide(
 ) -> Vec<Command> {
     let at = clock::now();
     let presence = &leader_term.presence;
-    let agents = state
-        .container_instances
-        .values()
-        .filter(|instance| instance.status != InstanceStatus::Inactive)
-        .filter_map(|instance| {
-            let connected = presence.agent_silence(&instance.id) < config.agent_timeout;
-            // Only mark an agent connected again if it has a session with this leader.
-            let changed = connected != instance.agent_connected
-                && (!connected || presence.agent(&instance.id).is_some());
-            changed.then(|| Command::SetAgentConnected {
-                id: instance.id.clone(),
-                connected,
-                at,
-            })
-        });
+    let agents = state.registered_instances().filter_map(|instance| {
+        let connected = presence.agent_silence(&instance.id) < config.agent_timeout;
+        // Only mark an agent connected again if it has a session with this leader.
+        let changed = connected != instance.agent_connected
+            && (!connected || presence.agent(&instance.id).is_some());
+        changed.then(|| Command::SetAgentConnected {
+            id: instance.id.clone(),
+            connected,
+            at,
+        })
+    });
     let nodes = state
         .load_balancer_nodes
         .keys()

@@ -115,10 +115,7 @@ impl Resolver<'_> {
     fn locate(&self, system: &FileSystem, mount: &mut FileSystemMount) -> Result<(), String> {
         let export = match &system.storage {
             Storage::Local => {
-                let id = VolumeId {
-                    cluster: self.task.cluster.clone(),
-                    name: system.id.clone(),
-                };
+                let id = VolumeId::new(&self.task.cluster, &system.id);
                 if self.volume.is_local && self.state.volumes.contains_key(&id) {
                     return Ok(());
                 }

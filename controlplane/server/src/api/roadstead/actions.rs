@@ -122,10 +122,7 @@ async fn explain(api: &Api, request: ExplainRequest) -> Result<ExplainResponse, 
     let state = api.node.newest();
     let mut summary = vec![summary(api, &state, &query.cluster, &subject).await];
     if let Subject::Service(name) = &subject {
-        let id = ServiceId {
-            cluster: query.cluster.clone(),
-            service: name.clone(),
-        };
+        let id = ServiceId::new(&query.cluster, name.clone());
         summary.extend(capacity_advice(api, id).await);
     }
     summary.extend(network::problems_of(&state, &query.cluster, &subject));
@@ -172,10 +169,7 @@ async fn summary(
     let (plain, now) = (subject.summary(state, cluster), clock::now());
     let row = match subject {
         Subject::Service(name) => {
-            let id = ServiceId {
-                cluster: cluster.clone(),
-                service: name.clone(),
-            };
+            let id = ServiceId::new(cluster, name.clone());
             let traffic = super::problems::traffic(api)
                 .await
                 .remove(&id)

@@ -21,7 +21,6 @@ use roadstead_core::release::variables;
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::document::project::{self, Project, Resource, ResourceKind};
 use roadstead_core::state::release::ProjectId;
-use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::state::task_definition::ContainerDefinition;
 use roadstead_core::volumes::writers;
 use roadstead_core::{ClusterState, Rejection};
@@ -196,10 +195,7 @@ fn check_preview(
     };
     for Resource { name: volume, .. } in update.resources.iter().filter(is_new) {
         if !volume.starts_with(&format!("{name}_"))
-            || state.volumes.contains_key(&VolumeId {
-                cluster: cluster.clone(),
-                name: volume.clone(),
-            })
+            || state.volumes.contains_key(&VolumeId::new(cluster, volume))
         {
             return Err(Rejection::invalid(format!(
                 "Volume {volume} does not belong to the preview {name}. Choose another name."
@@ -287,10 +283,9 @@ async fn list(
 /// Returns a cluster's projects by name, without their resources.
 fn listed_projects(state: &ClusterState, cluster: &ClusterName) -> Vec<Project> {
     // Version 0.2.0 only tagged the services.
-    let services = state.services.values().filter(|service| {
-        service.id.cluster == *cluster && service.status == ServiceStatus::Active
-    });
-    let tagged = services
+    let tagged = state
+        .active_services()
+        .filter(|service| service.id.cluster == *cluster)
         .filter_map(|service| project::owner(service))
         .map(|name| Project {
             name: name.to_owned(),

@@ -51,10 +51,7 @@ impl ViewTarget {
 
 pub(super) async fn service(call: &ConsoleCall) -> Outcome {
     watch(call, Kind::Service, |tab, state, named| {
-        let id = ServiceId {
-            cluster: named.cluster(),
-            service: ServiceName::new(&named.name),
-        };
+        let id = ServiceId::new(&named.cluster(), ServiceName::new(&named.name));
         let service = state.services.get(&id)?;
         let own = state.tasks.values().filter(|task| {
             task.service

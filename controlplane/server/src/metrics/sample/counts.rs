@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use roadstead_core::id::ServiceId;
-use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::keys::ServiceKey;
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::state::task::LastStatus;
@@ -46,11 +45,7 @@ pub(super) fn clusters(round: &mut Round<'_>, state: &ClusterState) {
 
     // Visiting every task is only necessary when a host can run those of another cluster.
     let borrowers = state.clusters.len() > 1;
-    for instance in state
-        .container_instances
-        .values()
-        .filter(|instance| instance.status != InstanceStatus::Inactive)
-    {
+    for instance in state.registered_instances() {
         let [_, instances, tasks] = clusters.entry(&instance.cluster).or_default();
         *instances += 1;
         if !borrowers {

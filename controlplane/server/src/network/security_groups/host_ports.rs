@@ -55,10 +55,7 @@ fn open_ports(state: &ClusterState, task: &Task) -> Vec<(Protocol, u16)> {
                 .flat_map(|definition| definition.content.host_ports())
                 .map(|port| (port.protocol(), port.container_port)),
         );
-        let bindings = task
-            .containers
-            .iter()
-            .flat_map(|container| &container.port_bindings);
+        let bindings = task.port_bindings();
         return bindings
             .filter(|binding| published.contains(&(binding.protocol, binding.container_port)))
             .map(|binding| (binding.protocol, binding.host_port))

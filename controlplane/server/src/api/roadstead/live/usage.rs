@@ -3,7 +3,7 @@
 use futures_util::future::join_all;
 use roadstead_core::ClusterState;
 use roadstead_core::id::TaskId;
-use roadstead_core::state::container_instance::{ContainerInstance, InstanceStatus};
+use roadstead_core::state::container_instance::ContainerInstance;
 use roadstead_proto::console::{
     ContainerUsage, DescribeUsageRequest, DescribeUsageResponse, InstanceUsage,
 };
@@ -22,16 +22,13 @@ pub(super) async fn describe(
     let state = api.read().await?;
     let cluster = name::cluster(request.cluster.as_deref());
     state.active_cluster(&cluster).map_err(ApiError::from)?;
-    let instances = state.container_instances.values();
+    let instances = state.registered_instances();
     let runs_own_task = |host: &ContainerInstance| {
         state
             .live_tasks_on(&host.id)
             .any(|task| task.cluster == cluster)
     };
-    let instances = instances.filter(|instance| {
-        instance.status != InstanceStatus::Inactive
-            && (instance.cluster == cluster || runs_own_task(instance))
-    });
+    let instances = instances.filter(|host| host.cluster == cluster || runs_own_task(host));
     let queries = instances.map(async |instance| {
         let usage = api
             .services

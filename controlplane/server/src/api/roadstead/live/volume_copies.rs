@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
 use roadstead_core::id::{ClusterName, ContainerInstanceId, VolumeId};
-use roadstead_core::state::container_instance::{ContainerInstance, InstanceStatus};
+use roadstead_core::state::container_instance::ContainerInstance;
 use roadstead_core::state::principal::Principal;
 use roadstead_core::state::volume::{VolumeChange, VolumeFiles};
 use roadstead_core::volumes::secrets::{self, Recovery};
@@ -35,20 +35,15 @@ pub(super) async fn list(
     if volume_hosts.is_empty() {
         state.active_cluster(&cluster)?;
     }
-    let hosts = state.container_instances.values();
-    let hosts = hosts.filter(|instance| {
-        (state.may_use_hosts(&cluster, &instance.cluster) || volume_hosts.contains(&instance.id))
-            && instance.status != InstanceStatus::Inactive
+    let hosts = state.registered_instances().filter(|instance| {
+        state.may_use_hosts(&cluster, &instance.cluster) || volume_hosts.contains(&instance.id)
     });
     let usage = &api.services.metrics.usage;
     let queries = hosts.map(async |host| (host, usage.volume_copies(&leader_term, &host.id).await));
     let mut response = ListVolumeCopiesResponse::default();
     for (host, copies) in join_all(queries).await {
         let describe = |copy: VolumeCopy| {
-            let id = VolumeId {
-                cluster: cluster.clone(),
-                name: copy.name().to_owned(),
-            };
+            let id = VolumeId::new(&cluster, copy.name());
             let current = state.volumes.get(&id).is_some_and(|volume| {
                 volume.container_instance == host.id && volume.generation.to_string() == copy.copy()
             });
@@ -126,10 +121,7 @@ pub(super) async fn use_copy(
         None => Recovery::default(),
     };
 
-    let id = VolumeId {
-        cluster: name::cluster(request.cluster.as_deref()),
-        name: files.name,
-    };
+    let id = VolumeId::new(&name::cluster(request.cluster.as_deref()), files.name);
     if !copy.current() {
         let command = Command::UseVolumeCopy {
             id,
@@ -178,10 +170,7 @@ fn find_deleted(
     state: &ClusterState,
     request: &VolumeCopyRequest,
 ) -> Option<(VolumeCopy, VolumeFiles)> {
-    let id = VolumeId {
-        cluster: name::cluster(request.cluster.as_deref()),
-        name: request.name().to_owned(),
-    };
+    let id = VolumeId::new(&name::cluster(request.cluster.as_deref()), request.name());
     let files = super::volumes::find_deleted(state, &id, request.copy())?.files();
     let copy = VolumeCopy {
         name: request.name.clone(),

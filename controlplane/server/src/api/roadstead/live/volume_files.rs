@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use futures_util::StreamExt as _;
 use roadstead_core::id::{ClusterName, ContainerInstanceId, VolumeId};
-use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::volume::{Volume, VolumeFiles};
 use roadstead_core::{ClusterState, Command, Rejection, arn};
 use roadstead_proto::agent::OpenStream;
@@ -200,14 +199,10 @@ fn host(
     id: &VolumeId,
     host_name: &str,
 ) -> Result<ContainerInstanceId, Rejection> {
-    let (instances, cluster) = (
-        state.container_instances.values(),
-        state.host_cluster(&id.cluster),
-    );
-    let mut hosts = instances
-        .filter(|instance| {
-            instance.cluster == *cluster && instance.status != InstanceStatus::Inactive
-        })
+    let cluster = state.host_cluster(&id.cluster);
+    let mut hosts = state
+        .registered_instances()
+        .filter(|instance| instance.cluster == *cluster)
         .map(|instance| &instance.id);
     if !host_name.is_empty() {
         let host_name = arn::short_name(host_name);

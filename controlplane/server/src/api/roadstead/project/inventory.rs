@@ -83,10 +83,7 @@ impl Inventory<'_> {
     /// Names something else that depends on a resource, where its deletion would not be rejected for that reason.
     pub(super) fn other_user(&self, Resource { kind, name }: &Resource) -> Option<String> {
         let state = self.state;
-        let mut services = state
-            .services
-            .values()
-            .filter(|service| service.status == ServiceStatus::Active);
+        let mut services = state.active_services();
         match kind {
             Kind::LoadBalancer => state
                 .listeners_of(&LoadBalancerName::new(name))
@@ -210,10 +207,7 @@ impl Inventory<'_> {
                 .map(|_| json!({"SecretId": name})),
             Kind::Volume => state
                 .volumes
-                .get(&VolumeId {
-                    cluster: self.cluster.clone(),
-                    name: name.clone(),
-                })
+                .get(&VolumeId::new(self.cluster, name))
                 .map(|_| json!({"cluster": cluster, "name": name})),
         };
         Vec::from_iter(input.map(call))

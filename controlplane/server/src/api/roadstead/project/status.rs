@@ -62,10 +62,8 @@ pub(super) fn summaries(
     traffic: &BTreeMap<ServiceId, Traffic>,
 ) -> Vec<ProjectSummary> {
     let mut by_project = BTreeMap::<_, Vec<_>>::new();
-    let active = state.services.values().filter(|service| {
-        service.id.cluster == *cluster && service.status == ServiceStatus::Active
-    });
-    for service in active {
+    let active = state.active_services();
+    for service in active.filter(|service| service.id.cluster == *cluster) {
         if let Some(name) = project::owner(service) {
             by_project.entry(name).or_default().push(service_row(
                 state,
@@ -235,11 +233,7 @@ fn host_port_urls(state: &ClusterState, task: &Task) -> impl Iterator<Item = Str
         .into_iter()
         .flat_map(|definition| definition.content.host_ports());
     ports.filter_map(|port| {
-        let mut bindings = task
-            .containers
-            .iter()
-            .flat_map(|container| &container.port_bindings);
-        let binding = bindings.find(|binding| {
+        let binding = task.port_bindings().find(|binding| {
             (binding.protocol, binding.container_port) == (port.protocol(), port.container_port)
                 && [0, binding.host_port].contains(&port.host_port)
         })?;

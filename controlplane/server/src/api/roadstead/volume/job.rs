@@ -1,7 +1,6 @@
 //! Starts, describes and cancels volume jobs.
 
 use roadstead_core::id::{ClusterName, ContainerInstanceId, VolumeId};
-use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::volume::{Cause, Job, JobKind, Outcome, VolumeChange};
 use roadstead_core::volumes::Planner;
 use roadstead_core::{ClusterState, Exception, Rejection};
@@ -115,9 +114,8 @@ fn find_host<'a>(
     given: &str,
 ) -> Result<&'a ContainerInstanceId, Rejection> {
     let hosts = || {
-        state.container_instances.values().filter(|host| {
-            host.status != InstanceStatus::Inactive && state.may_use_hosts(cluster, &host.cluster)
-        })
+        let registered = state.registered_instances();
+        registered.filter(|host| state.may_use_hosts(cluster, &host.cluster))
     };
     let mut found = Vec::from_iter(
         hosts().filter(|host| host.host_name.eq_ignore_ascii_case(given) || host.address == given),

@@ -78,10 +78,8 @@ pub(crate) fn task(subject: &Subject<'_>) -> Vec<String> {
 
 pub(crate) fn service(subject: &Subject<'_>) -> Vec<String> {
     by_name(subject, &["service", "services", "serviceName"], &|name| {
-        subject.state.arns().service(&ServiceId {
-            cluster: cluster_name(subject),
-            service: ServiceName::new(name),
-        })
+        let id = ServiceId::new(&cluster_name(subject), ServiceName::new(name));
+        subject.state.arns().service(&id)
     })
 }
 

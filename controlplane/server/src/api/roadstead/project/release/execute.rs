@@ -147,10 +147,7 @@ fn calls(client: &Client, name: &str, action: Action) -> Vec<Call> {
         ),
         Action::UpdateService(mut request) => {
             // A rollback to the current revision would ask for that revision's earlier images.
-            let id = ServiceId {
-                cluster: client.cluster.clone(),
-                service: ServiceName::new(request.service()),
-            };
+            let id = ServiceId::new(&client.cluster, ServiceName::new(request.service()));
             let current = client
                 .api
                 .newest()

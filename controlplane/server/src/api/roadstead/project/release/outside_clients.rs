@@ -3,7 +3,7 @@
 use roadstead_core::ClusterState;
 use roadstead_core::state::document::project;
 use roadstead_core::state::release::ProjectId;
-use roadstead_core::state::service::{Service, ServiceStatus};
+use roadstead_core::state::service::Service;
 use roadstead_core::state::task_definition::NewTaskDefinition;
 use roadstead_core::state::task_definition::extensions::NetworkAccess;
 use roadstead_project::Spec;
@@ -46,9 +46,9 @@ pub(super) async fn concern(
         return Ok(None);
     }
 
-    let services = state.services.values().filter(|service| {
-        service.status == ServiceStatus::Active && project::owner(service) != Some(&id.name)
-    });
+    let services = state
+        .active_services()
+        .filter(|service| project::owner(service) != Some(&id.name));
     let services =
         services.filter_map(|service| Some((service.id.to_string(), definition(state, service)?)));
     let schedules = state.schedules.iter().filter_map(|(schedule, stored)| {

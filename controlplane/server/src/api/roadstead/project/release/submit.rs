@@ -292,10 +292,7 @@ impl Submission {
             .iter()
             .map(CreateServiceRequest::service_name)
         {
-            let id = ServiceId {
-                cluster: self.cluster.clone(),
-                service: ServiceName::new(name),
-            };
+            let id = ServiceId::new(&self.cluster, ServiceName::new(name));
             let harm = databases::lost_majority(&before, &after, &id)
                 .or_else(|| databases::emptied_volume(&before, &after, &id));
             if let Some(reason) = harm {

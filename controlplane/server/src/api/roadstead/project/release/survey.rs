@@ -204,12 +204,9 @@ async fn services(
         .iter()
         .copied()
         .chain(project.deletions(Kind::Service));
-    let named = named.filter_map(|name| {
-        state.services.get(&ServiceId {
-            cluster: client.cluster.clone(),
-            service: ServiceName::new(name),
-        })
-    });
+    let named = named
+        .map(|name| ServiceId::new(&client.cluster, ServiceName::new(name)))
+        .filter_map(|id| state.services.get(&id));
     let own = named.map(AsRef::as_ref).chain(project::services(
         state,
         &client.cluster,
