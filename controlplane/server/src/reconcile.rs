@@ -31,6 +31,7 @@ use crate::metrics::Reader;
 use crate::raft::log::Log;
 use crate::raft::split_into_entries;
 use crate::{Config, sealed_url};
+use LoopTrigger::{Often, Seldom, WithChanges};
 pub(crate) use leadership::follow;
 pub(crate) use liveness::check_server_hosts;
 pub(crate) use outages::Outages;
@@ -56,143 +57,122 @@ pub(crate) struct Dependencies {
     pub(crate) outages: Outages,
 }
 
+/// Starts the loops of one leader term.
+struct Loops<'a, L> {
+    log: &'a Arc<L>,
+    leader_term: &'a Arc<LeaderTerm>,
+    tasks: &'a TaskTracker,
+}
+
+impl<L: Log> Loops<'_, L> {
+    fn start<F>(&self, name: &'static str, wakes: LoopTrigger, decide: F)
+    where
+        F: FnMut(&Arc<ClusterState>, &LeaderTerm) -> Vec<Command> + Send + 'static,
+    {
+        let log = Arc::clone(self.log);
+        let leader_term = Arc::clone(self.leader_term);
+        self.tasks
+            .spawn(run(name, log, leader_term, wakes, Box::new(decide)));
+    }
+}
+
 /// Starts all loops, which run until the leader term ends.
 fn spawn<L: Log>(
     log: &Arc<L>,
     config: &Arc<Config>,
     leader_term: &Arc<LeaderTerm>,
     dependencies: &Dependencies,
-    loops: &TaskTracker,
+    tasks: &TaskTracker,
 ) {
-    let start = |name, wakes, decide: Decide| {
-        loops.spawn(run(
-            name,
-            Arc::clone(log),
-            Arc::clone(leader_term),
-            wakes,
-            decide,
-        ));
+    let loops = Loops {
+        log,
+        leader_term,
+        tasks,
     };
     let mut passes = service::Passes::default();
-    start(
-        "service",
-        LoopTrigger::WithChanges,
-        Box::new(move |state, leader_term| passes.decide(state, leader_term)),
-    );
-    start(
-        "monitor",
-        LoopTrigger::Seldom,
-        Box::new(|state, leader_term| service::monitor(state, leader_term)),
-    );
+    loops.start("service", WithChanges, move |state, leader_term| {
+        passes.decide(state, leader_term)
+    });
+    loops.start("monitor", Seldom, |state, leader_term| {
+        service::monitor(state, leader_term)
+    });
     let (mut calls, webhooks) = (hooks::Calls::default(), dependencies.webhooks.clone());
-    start(
-        "hooks",
-        LoopTrigger::Seldom,
-        Box::new(move |state, _| calls.decide(state, &webhooks)),
-    );
-    start(
-        "targets",
-        LoopTrigger::WithChanges,
-        Box::new(|state, leader_term| targets::decide(state, leader_term)),
-    );
+    loops.start("hooks", Seldom, move |state, _| {
+        calls.decide(state, &webhooks)
+    });
+    loops.start("targets", WithChanges, |state, leader_term| {
+        targets::decide(state, leader_term)
+    });
     let settings = Arc::clone(config);
-    start(
-        "liveness",
-        LoopTrigger::Often,
-        Box::new(move |state, leader_term| liveness::decide(state, leader_term, &settings)),
-    );
+    loops.start("liveness", Often, move |state, leader_term| {
+        liveness::decide(state, leader_term, &settings)
+    });
     let own_log = Arc::clone(log);
-    start(
-        "activations",
-        LoopTrigger::Seldom,
-        Box::new(move |state, _| {
-            // First, because an activation ends the grants.
-            let mut commands = crate::effects::upgrade::decide(state);
-            let activations = state.activations().into_iter();
-            commands.extend(activations.filter(|command| own_log.is_known_to_all(command)));
-            commands
-        }),
-    );
-    start(
-        "crash-loops",
-        LoopTrigger::Seldom,
-        Box::new(|state, _| roadstead_core::release::mark_crash_loops(state, crate::clock::now())),
-    );
+    loops.start("activations", Seldom, move |state, _| {
+        // First, because an activation ends the grants.
+        let mut commands = crate::effects::upgrade::decide(state);
+        let activations = state.activations().into_iter();
+        commands.extend(activations.filter(|command| own_log.is_known_to_all(command)));
+        commands
+    });
+    loops.start("crash-loops", Seldom, |state, _| {
+        roadstead_core::release::mark_crash_loops(state, crate::clock::now())
+    });
     let (retention, mut reaper) = (config.retention, reaper::Reaper::default());
-    start(
-        "reaper",
-        LoopTrigger::Seldom,
-        Box::new(move |state, leader_term| reaper.decide(state, leader_term, retention)),
-    );
-    loops.spawn(scaling::run(
+    loops.start("reaper", Seldom, move |state, leader_term| {
+        reaper.decide(state, leader_term, retention)
+    });
+    tasks.spawn(scaling::run(
         Arc::clone(log),
         Arc::clone(leader_term),
         dependencies.metrics.clone(),
     ));
-    start(
-        "schedules",
-        LoopTrigger::Seldom,
+    loops.start("schedules", Seldom, |state, _| {
         // A run that is due at the upgrade waits for its author's grants.
-        Box::new(
-            |state, _| match crate::effects::upgrade::decide(state).is_empty() {
-                true => schedules::decide(state),
-                false => Vec::new(),
-            },
-        ),
-    );
+        match crate::effects::upgrade::decide(state).is_empty() {
+            true => schedules::decide(state),
+            false => Vec::new(),
+        }
+    });
     let policies = Vec::from_iter(
         config
             .capacity_providers
             .iter()
             .map(|provider| provider.policy.clone()),
     );
-    start(
-        "provisioning",
-        LoopTrigger::Seldom,
-        Box::new(move |state, leader_term| service::provisioning(state, leader_term, &policies)),
-    );
+    loops.start("provisioning", Seldom, move |state, leader_term| {
+        service::provisioning(state, leader_term, &policies)
+    });
     let mut timers = roadstead_core::scaling::idle::IdleTimers::default();
-    start(
-        "idle",
-        LoopTrigger::WithChanges,
-        Box::new(move |state, leader_term| idle::decide(state, leader_term, &mut timers)),
-    );
-    start(
-        "max-runtime",
-        LoopTrigger::Seldom,
-        Box::new(|state, _| roadstead_core::max_runtime::stop_overdue(state, crate::clock::now())),
-    );
+    loops.start("idle", WithChanges, move |state, leader_term| {
+        idle::decide(state, leader_term, &mut timers)
+    });
+    loops.start("max-runtime", Seldom, |state, _| {
+        roadstead_core::max_runtime::stop_overdue(state, crate::clock::now())
+    });
     let outages = dependencies.outages.clone();
-    start(
-        "volume-schedule",
-        LoopTrigger::Seldom,
-        Box::new(move |state, _| {
-            let conditions = volumes::Conditions {
-                now: crate::clock::now(),
-                outage: &|host| outages.length(host),
-            };
-            volumes::start_due_jobs(state, &conditions, &mut crate::id::volume_generation)
-        }),
-    );
-    start(
-        "volume-jobs",
-        LoopTrigger::WithChanges,
-        Box::new(|state, _| volumes::advance_jobs(state, crate::clock::now())),
-    );
+    loops.start("volume-schedule", Seldom, move |state, _| {
+        let conditions = volumes::Conditions {
+            now: crate::clock::now(),
+            outage: &|host| outages.length(host),
+        };
+        volumes::start_due_jobs(state, &conditions, &mut crate::id::volume_generation)
+    });
+    loops.start("volume-jobs", WithChanges, |state, _| {
+        volumes::advance_jobs(state, crate::clock::now())
+    });
     let mut links = LinkEvaluator::default();
-    start(
-        "network",
-        LoopTrigger::Seldom,
-        Box::new(move |state, leader_term| network::decide(state, leader_term, &mut links)),
-    );
+    loops.start("network", Seldom, move |state, leader_term| {
+        network::decide(state, leader_term, &mut links)
+    });
     let own = Arc::clone(leader_term);
-    loops.spawn(async move {
+    tasks.spawn(async move {
         own.ended
             .run_until_cancelled(own.presence.keep_time())
             .await
     });
-    loops.spawn(sessions::wake(Arc::clone(log), Arc::clone(leader_term)));
-    loops.spawn(network::issue_views(
+    tasks.spawn(sessions::wake(Arc::clone(log), Arc::clone(leader_term)));
+    tasks.spawn(network::issue_views(
         Arc::clone(log),
         Arc::clone(leader_term),
     ));
@@ -220,12 +200,8 @@ async fn run<L: Log>(
 ) {
     let mut newest = log.watch();
     let mut reports = leader_term.presence.watch();
-    let with_changes = wakes == LoopTrigger::WithChanges;
-    let mut tick = Ticks::new(if wakes == LoopTrigger::Seldom {
-        SLOW_TICK
-    } else {
-        TICK
-    });
+    let with_changes = wakes == WithChanges;
+    let mut tick = Ticks::new(if wakes == Seldom { SLOW_TICK } else { TICK });
     loop {
         tokio::select! {
             // A fixed order keeps simulations deterministic. Starvation is harmless, because all branches except
