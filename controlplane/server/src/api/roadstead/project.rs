@@ -25,7 +25,6 @@ use roadstead_core::state::task_definition::ContainerDefinition;
 use roadstead_core::volumes::writers;
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::console as wire;
-use serde_json::json;
 
 use crate::api::Api;
 use crate::api::aws::ecs::container_instance;
@@ -34,6 +33,8 @@ use crate::blocking::blocking;
 use crate::convert::{given, mirror, name};
 use crate::error::ApiError;
 use crate::store::document;
+use configuration::require;
+use release::stored_record;
 
 operations! {
     [grpc(console::projects_rpc), console] {
@@ -88,7 +89,8 @@ async fn put(
                 .iter()
                 .all(|call| call.authorize(api).is_ok())
         });
-        declare_writers(state, &cluster, stored.as_ref(), &mut project);
+        // Keep the groups of writers that earlier files have declared.
+        project.known_writers = stored_record(state, &cluster, &update.name)?.known_writers;
         // The folder never changes, because it holds the project's data.
         project.host_folder = stored
             .as_ref()
@@ -111,21 +113,6 @@ async fn put(
         api.write_all(retag(&state, &cluster, &project)?).await?;
     }
     Ok(wire::PutProjectResponse {})
-}
-
-/// Keeps the groups of writers that earlier files have declared.
-fn declare_writers(
-    state: &ClusterState,
-    cluster: &ClusterName,
-    stored: Option<&Project>,
-    project: &mut Project,
-) {
-    let unrecorded = Project {
-        name: project.name.clone(),
-        ..Project::default()
-    };
-    let stored = stored.unwrap_or(&unrecorded);
-    project.known_writers = writers::known(state, cluster, stored);
 }
 
 /// Task definitions, secrets and repositories belong to no cluster, so two projects with one name would share them.
@@ -216,12 +203,7 @@ async fn get(
     let state = api.read().await?;
     let mut stored: Option<Project> = document::find(&state, &project::key(&cluster, name))?;
     if let Some(project) = &mut stored
-        && api
-            .require(
-                "roadstead:PutProject",
-                &json!({"cluster": cluster.as_str()}),
-            )
-            .is_err()
+        && require(api, "roadstead:PutProject", &cluster).is_err()
     {
         project.salt = None;
     }

@@ -6,6 +6,7 @@ use roadstead_core::id::ClusterName;
 use roadstead_core::state::document::project::{self, Project, ResourceKind};
 use roadstead_core::state::schedule::ScheduleId;
 use roadstead_core::state::service::{Service, ServiceStatus};
+use roadstead_project::Revision;
 use roadstead_proto::ecs::{DescribeTaskDefinitionRequest, RegisterTaskDefinitionRequest, ecs_rpc};
 use serde_json::{Value, json};
 use tonic::Status;
@@ -66,16 +67,9 @@ pub(super) async fn definitions(
     record: &Project,
 ) -> Result<Vec<(String, RegisterTaskDefinitionRequest)>, Status> {
     let mut definitions = Vec::new();
-    for (workload, revision) in revisions(&client.api.newest(), &client.cluster, record) {
-        let request = DescribeTaskDefinitionRequest {
-            task_definition: Some(revision),
-            include: vec!["TAGS".to_owned()],
-        };
-        let response = client
-            .call(ecs_rpc::DescribeTaskDefinition, &request)
-            .await?;
-
-        let mut fields = json!(response.task_definition.unwrap_or_default());
+    for (workload, name) in revisions(&client.api.newest(), &client.cluster, record) {
+        let revision = revision(client, &name).await?;
+        let mut fields = json!(revision.task_definition);
         if let Value::Object(fields) = &mut fields {
             fields.retain(|name, _| !OUTPUT_FIELDS.contains(&name.as_str()));
         }
@@ -84,13 +78,23 @@ pub(super) async fn definitions(
                 "The task definition of {workload} cannot be copied: {error}."
             ))
         })?;
-        definitions.push((
-            workload,
-            RegisterTaskDefinitionRequest {
-                tags: response.tags,
-                ..request
-            },
-        ));
+        let tags = revision.tags;
+        definitions.push((workload, RegisterTaskDefinitionRequest { tags, ..request }));
     }
     Ok(definitions)
+}
+
+/// Reads a revision, with the caller's permissions. A family name means its newest revision.
+pub(super) async fn revision(client: &Client, name: &str) -> Result<Revision, Status> {
+    let request = DescribeTaskDefinitionRequest {
+        task_definition: Some(name.to_owned()),
+        include: vec!["TAGS".to_owned()],
+    };
+    let response = client
+        .call(ecs_rpc::DescribeTaskDefinition, &request)
+        .await?;
+    Ok(Revision {
+        task_definition: response.task_definition.unwrap_or_default(),
+        tags: response.tags,
+    })
 }

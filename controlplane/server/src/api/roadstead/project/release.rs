@@ -20,8 +20,8 @@ mod variable_changes;
 use roadstead_core::state::release::ReleaseId;
 use roadstead_core::{Exception, Rejection};
 use roadstead_proto::console as wire;
-use serde_json::json;
 
+use super::configuration::require;
 use crate::api::Api;
 use crate::api::table::operations;
 use crate::convert::{given, name};
@@ -50,10 +50,7 @@ async fn get(api: &Api, request: wire::GetReleaseRequest) -> Result<wire::Releas
     if !release.is_some_and(|release| {
         release.author.principal == api.context.caller && !release.author.is_deleted(&state)
     }) {
-        api.require(
-            "roadstead:GetProject",
-            &json!({"cluster": id.cluster.as_str()}),
-        )?;
+        require(api, "roadstead:GetProject", &id.cluster)?;
     }
     let missing = || {
         Rejection::new(

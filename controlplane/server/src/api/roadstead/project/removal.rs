@@ -16,6 +16,7 @@ use roadstead_proto::console::{DeleteProjectRequest, DeleteProjectResponse};
 use roadstead_wire::Fault;
 use tracing::info;
 
+use super::configuration::require;
 use super::release::stored_record;
 use crate::access::audit;
 use crate::actions::trail::recording;
@@ -295,10 +296,7 @@ async fn take_step(api: Api, id: &ProjectId, removal: &Arc<Removal>) -> Result<O
     }
     api.check_author()
         .map_err(|error| denied(format!("{}; run `ctl down` again", error.into_message())))?;
-    api.require(
-        "roadstead:DeleteProject",
-        &serde_json::json!({"cluster": id.cluster.as_str()}),
-    )?;
+    require(&api, "roadstead:DeleteProject", &id.cluster)?;
 
     let outcome = Pass::new(&api, id, removal.deletes_volumes)?
         .run(true)

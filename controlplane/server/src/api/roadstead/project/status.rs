@@ -20,20 +20,17 @@ use crate::convert::service::url::urls;
 
 const MAX_HOST_PORT_URLS: usize = 5;
 
+type TrafficByService = BTreeMap<ServiceId, Traffic>;
+
 pub(super) fn workloads(
     state: &ClusterState,
     cluster: &ClusterName,
     name: &str,
     record: Option<&Project>,
-    traffic: &BTreeMap<ServiceId, Traffic>,
+    traffic: &TrafficByService,
 ) -> Vec<ProjectWorkload> {
-    let mut rows = Vec::from_iter(project::services(state, cluster, name).map(|service| {
-        service_row(
-            state,
-            service,
-            traffic.get(&service.id).copied().unwrap_or_default(),
-        )
-    }));
+    let services = project::services(state, cluster, name);
+    let mut rows = Vec::from_iter(services.map(|service| service_row(state, service, traffic)));
     rows.extend(
         record
             .into_iter()
@@ -59,17 +56,14 @@ pub(super) fn summaries(
     state: &ClusterState,
     cluster: &ClusterName,
     projects: &[Project],
-    traffic: &BTreeMap<ServiceId, Traffic>,
+    traffic: &TrafficByService,
 ) -> Vec<ProjectSummary> {
     let mut by_project = BTreeMap::<_, Vec<_>>::new();
     let active = state.active_services();
     for service in active.filter(|service| service.id.cluster == *cluster) {
         if let Some(name) = project::owner(service) {
-            by_project.entry(name).or_default().push(service_row(
-                state,
-                service,
-                traffic.get(&service.id).copied().unwrap_or_default(),
-            ));
+            let rows = by_project.entry(name).or_default();
+            rows.push(service_row(state, service, traffic));
         }
     }
 
@@ -161,7 +155,12 @@ fn job_rows(state: &ClusterState, cluster: &ClusterName, record: &Project) -> Ve
     families.into_iter().filter_map(job_row).collect()
 }
 
-fn service_row(state: &ClusterState, service: &Service, traffic: Traffic) -> ProjectWorkload {
+fn service_row(
+    state: &ClusterState,
+    service: &Service,
+    traffic: &TrafficByService,
+) -> ProjectWorkload {
+    let traffic = traffic.get(&service.id).copied().unwrap_or_default();
     let tasks = || state.live_tasks_of(&service.id);
     let (running, _) = running_tasks(state, service);
     let healthy = tasks()

@@ -48,6 +48,12 @@ impl Rejected {
     }
 }
 
+impl From<Box<Rejected>> for Status {
+    fn from(rejected: Box<Rejected>) -> Self {
+        rejected.to_status()
+    }
+}
+
 /// Returns a project's record with its current groups of writers, or an empty one.
 pub(in crate::api::roadstead::project) fn stored_record(
     state: &ClusterState,

@@ -259,9 +259,7 @@ impl Runner<'_> {
         if !id.project.is_empty() {
             plan.write_record(client).await?;
             plan.write_declarations(client).await?;
-            plan.apply(client, &[Kind::Secret])
-                .await
-                .map_err(|rejected| rejected.to_status())?;
+            plan.apply(client, &[Kind::Secret]).await?;
         }
         info!(release = %id, %failure, "rolling back a release");
         Ok(Progress::RollBack {

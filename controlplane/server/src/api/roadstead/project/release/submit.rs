@@ -91,24 +91,17 @@ pub(in crate::api) async fn start(
 
     let client = Client::for_release(api.clone(), &submission.cluster, &submission.project);
     let is_recorded = !submission.project.is_empty();
-    submission
-        .plan
-        .apply(&client, &[Kind::Cluster])
-        .await
-        .map_err(|rejected| rejected.to_status())?;
+    let plan = &submission.plan;
+    plan.apply(&client, &[Kind::Cluster]).await?;
     if is_recorded {
-        submission.plan.write_record(&client).await?;
-        submission.plan.write_declarations(&client).await?;
+        plan.write_record(&client).await?;
+        plan.write_declarations(&client).await?;
     }
-    submission
-        .plan
-        .apply(&client, &[Kind::Secret, Kind::Files])
-        .await
-        .map_err(|rejected| rejected.to_status())?;
+    plan.apply(&client, &[Kind::Secret, Kind::Files]).await?;
     promotion::copy_images(api, &submission.intent.image_copies).await?;
 
     let mut response = submission.describe();
-    let mut steps = submission.plan.stored_steps(api).await?;
+    let mut steps = plan.stored_steps(api).await?;
     let newest = state
         .releases_of(&submission.cluster, &submission.project)
         .pop();
@@ -118,7 +111,7 @@ pub(in crate::api) async fn start(
         return Ok(response);
     }
     let mut immediate = Vec::new();
-    if submission.plan.spec.policy.applies_at_once {
+    if plan.spec.policy.applies_at_once {
         submission.expect_revisions(&mut steps);
         immediate = submission.pinned_steps();
     }

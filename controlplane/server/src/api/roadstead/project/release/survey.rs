@@ -18,6 +18,7 @@ use roadstead_proto::ecs::{self, ecs_rpc};
 use roadstead_proto::elb::{self, elb_rpc};
 use tonic::Status;
 
+use super::super::deployed::revision;
 use crate::api::aws::ecs::task_definition;
 use crate::api::aws::elb::tag;
 use crate::api::roadstead::client::{Client, about};
@@ -135,20 +136,6 @@ async fn revisions(
         current.newest.insert(family.to_owned(), newest);
     }
     Ok(())
-}
-
-async fn revision(client: &Client, name: &str) -> Result<Revision, Status> {
-    let request = ecs::DescribeTaskDefinitionRequest {
-        task_definition: Some(name.to_owned()),
-        include: vec!["TAGS".to_owned()],
-    };
-    let response = client
-        .call(ecs_rpc::DescribeTaskDefinition, &request)
-        .await?;
-    Ok(Revision {
-        task_definition: response.task_definition.unwrap_or_default(),
-        tags: response.tags,
-    })
 }
 
 /// Adds the tags and attributes that the descriptions of routes omit.
