@@ -24,18 +24,8 @@ use crate::id;
 /// Maximum logged length of an access key ID. AWS's have 20 characters.
 const MAX_KEY_LENGTH: usize = 32;
 
-/// Handles a request. Errors are returned as responses.
-pub(crate) async fn respond(
-    api: &Api,
-    from: Origin,
-    head: Parts,
-    body: Vec<u8>,
-) -> Response<Vec<u8>> {
-    respond_to(api, from, &head, Ok(body)).await
-}
-
-/// Like `respond`, but reading the body may have failed.
-pub(super) async fn respond_to(
+/// Handles a request, whose body may have failed to arrive. Errors are returned as responses.
+pub(super) async fn respond(
     api: &Api,
     from: Origin,
     head: &Parts,

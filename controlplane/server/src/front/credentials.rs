@@ -34,6 +34,8 @@ pub(super) enum Caller {
 
 /// Size limit for an unsigned body, which only needs a token and a role name.
 const MAX_UNSIGNED_SIZE: usize = 32 * 1024;
+const NOT_SIGNED: &str =
+    "The request is not signed; `ctl aws env` gives AWS's tools an access key.";
 
 impl Caller {
     pub(super) fn region(&self) -> Option<&str> {
@@ -64,11 +66,7 @@ impl Caller {
             Self::Nobody if unsigned => {
                 return Ok((Principal::User(String::new()), None));
             }
-            Self::Nobody => {
-                let text =
-                    "The request is not signed; `ctl aws env` gives AWS's tools an access key.";
-                return Err(Reason::Missing.fault(protocol, text.to_owned()));
-            }
+            Self::Nobody => return Err(Reason::Missing.fault(protocol, NOT_SIGNED)),
         };
         let wanted = wanted.name();
         if service == wanted {
@@ -76,7 +74,7 @@ impl Caller {
         }
         let text =
             format!("Credential should be scoped to correct service: '{wanted}', not '{service}'.");
-        Err(Reason::Wrong.fault(protocol, text))
+        Err(Reason::Wrong.fault(protocol, &text))
     }
 }
 
@@ -90,7 +88,7 @@ pub(super) async fn identify(
     head: &Parts,
     body: &[u8],
 ) -> Result<Caller, Fault> {
-    let refuse = |reason: Reason, message: &str| reason.fault(protocol, message.to_owned());
+    let refuse = |reason: Reason, message: &str| reason.fault(protocol, message);
     let signature = match Signature::read(head, body) {
         Ok(signature) => signature,
         // Only small form-encoded requests may be unsigned.
@@ -99,10 +97,7 @@ pub(super) async fn identify(
         {
             return Ok(Caller::Nobody);
         }
-        Err(SignatureError::Missing) => {
-            let text = "The request is not signed; `ctl aws env` gives AWS's tools an access key.";
-            return Err(refuse(Reason::Missing, text));
-        }
+        Err(SignatureError::Missing) => return Err(refuse(Reason::Missing, NOT_SIGNED)),
         Err(SignatureError::Incomplete(what)) => {
             let text = format!("The request signature is incomplete: {what} is missing.");
             return Err(refuse(Reason::Incomplete, &text));
@@ -210,7 +205,7 @@ enum Reason {
 
 impl Reason {
     /// The two protocol families use different error codes, which clients match on.
-    fn fault(self, protocol: Protocol, message: String) -> Fault {
+    fn fault(self, protocol: Protocol, message: &str) -> Fault {
         let (json, form) = match self {
             Self::Missing => (
                 "MissingAuthenticationTokenException",

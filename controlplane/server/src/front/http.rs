@@ -246,7 +246,7 @@ async fn answer(served: &Served, from: Origin, request: Request<Incoming>) -> Re
     if prometheus::is_wanted(&head) {
         return prometheus::respond(&server.api, from, &head, body).await;
     }
-    aws::respond_to(&server.api, from, &head, body).await
+    aws::respond(&server.api, from, &head, body).await
 }
 
 pub(super) async fn read(

@@ -75,7 +75,7 @@ pub(crate) async fn answer(
     let parts: Vec<&str> = path.trim_matches('/').split('/').collect();
     let is_own = matches!(parts[..], ["v2" | "v3" | "v4" | "api", ..]);
     if !is_own {
-        return respond(api, from, head, body).await;
+        return respond(api, from, &head, Ok(body)).await;
     }
     let Ok(state) = api.read().await else {
         return json_response(

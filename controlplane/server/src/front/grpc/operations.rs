@@ -129,11 +129,7 @@ impl Call<'_> {
             }),
             ..RequestContext::native(self.user.clone(), forward::peer(&self.caller, &metadata))
         };
-        let entry = self.authorize(
-            &context.caller,
-            remote_address(&connection),
-            &incoming.first,
-        )?;
+        let entry = self.authorize(&context, &incoming.first)?;
         let leader =
             if self.operation.spec.on_leader && forward::may_forward(&self.caller, &metadata) {
                 forward::channel(&self.api.node).await
@@ -184,36 +180,23 @@ impl Call<'_> {
     }
 
     /// Checks a user's permissions, and returns the audit event of a call that needs one.
-    fn authorize(
-        &self,
-        principal: &Principal,
-        from: Option<SocketAddr>,
-        message: &[u8],
-    ) -> Result<Option<Entry>, Status> {
+    fn authorize(&self, context: &RequestContext, message: &[u8]) -> Result<Option<Entry>, Status> {
         if self.caller.is_server() || (self.user.is_none() && self.operation.only_reads()) {
             return Ok(None);
         }
         let state = self.api.newest();
         let requirement = self.operation.requirement(self.user.as_ref(), message);
         let audit = || {
-            let call = requirement.to_audit(&state, principal);
-            self.api
-                .services
-                .audit
-                .begin(self.caller.name(), from, call)
+            let call = requirement.to_audit(&state, &context.caller);
+            let from = context.origin.map(|origin| origin.address);
+            let log = &self.api.services.audit;
+            log.begin(self.caller.name(), from, call)
         };
         if let Some(user) = &self.user {
-            let address = from.ok_or_else(|| {
+            let origin = context.origin.ok_or_else(|| {
                 Status::internal("a request with a certificate has no peer address")
             })?;
-            if let Err(denial) = requirement.authorize(
-                &state,
-                user,
-                Origin {
-                    address,
-                    secure: true,
-                },
-            ) {
+            if let Err(denial) = requirement.authorize(&state, user, origin) {
                 audit().end(audit::DENIED);
                 let mut status = Status::permission_denied(denial.message);
                 status.metadata_mut().insert(

@@ -33,18 +33,8 @@ impl<'a> Route<'a> {
                 .with_status(StatusCode::NOT_FOUND)
         };
         let (repository, resource) = match parts[..] {
-            [""] => {
-                return Ok(Self {
-                    repository: "",
-                    resource: Resource::Base,
-                });
-            }
-            ["_catalog"] => {
-                return Ok(Self {
-                    repository: "",
-                    resource: Resource::Catalog,
-                });
-            }
+            [""] => ("", Resource::Base),
+            ["_catalog"] => ("", Resource::Catalog),
             ["list", "tags", name] => (name, Resource::Tags),
             [reference, "manifests", name] => (name, Resource::Manifest(reference)),
             [text, "referrers", name] => (name, Resource::Referrers(digest(text)?)),
@@ -60,8 +50,10 @@ impl<'a> Route<'a> {
             ),
             _ => return Err(unknown()),
         };
-        check_repository_name(repository)
-            .map_err(|rejection| Fault::new("NAME_INVALID", rejection.message))?;
+        if !matches!(resource, Resource::Base | Resource::Catalog) {
+            check_repository_name(repository)
+                .map_err(|rejection| Fault::new("NAME_INVALID", rejection.message))?;
+        }
         Ok(Self {
             repository,
             resource,
