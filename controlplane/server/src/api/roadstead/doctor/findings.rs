@@ -73,6 +73,14 @@ pub(super) struct Finding {
 struct Findings(Vec<Finding>, String);
 
 impl Findings {
+    fn problem(&mut self, check: &'static str, found: &str, advice: &str) {
+        self.add(Severity::Problem, check, found, advice);
+    }
+
+    fn warning(&mut self, check: &'static str, found: &str, advice: &str) {
+        self.add(Severity::Warning, check, found, advice);
+    }
+
     fn add(&mut self, severity: Severity, check: &'static str, found: &str, advice: &str) {
         let (about, found, advice) = (self.1.clone(), found.to_owned(), advice.to_owned());
         self.0.push(Finding {
@@ -98,7 +106,7 @@ pub(super) fn of(
     if has_listeners && roles.iter().all(|role| role.role() != "load-balancer") {
         let found = "listeners exist, but no load balancer is connected";
         let advice = "Start a load balancer, or check the roadstead-lb journal on its host.";
-        findings.add(Severity::Problem, "roles", found, advice);
+        findings.problem("roles", found, advice);
     }
     let facts = || roles.iter().filter_map(|role| role.facts.as_ref());
     let (largest_mtu, newest) = (
@@ -108,12 +116,11 @@ pub(super) fn of(
     for role in roles {
         findings.1 = role.title();
         if let Some(trouble) = &role.trouble {
-            findings.add(Severity::Problem, "roles", trouble, "Check its journal. If the host is permanently lost, remove it with `ctl server delete` or `ctl instance deregister --force`.");
+            findings.problem("roles", trouble, "Check its journal. If the host is permanently lost, remove it with `ctl server delete` or `ctl instance deregister --force`.");
         }
         let Some(facts) = &role.facts else {
             if role.trouble.is_none() {
-                findings.add(
-                    Severity::Warning,
+                findings.warning(
                     "versions",
                     "it does not accept commands, so it was not checked",
                     "It may still be starting. If this warning remains, check its journal.",
@@ -122,8 +129,7 @@ pub(super) fn of(
             continue;
         };
         if Some(facts.format()) < newest {
-            findings.add(
-                Severity::Warning,
+            findings.warning(
                 "versions",
                 &format!(
                     "version {} is older than the version on other hosts",
@@ -140,7 +146,7 @@ pub(super) fn of(
             let found = format!(
                 "its route to the servers has an MTU of {own}, but other hosts have {largest}"
             );
-            findings.add(Severity::Warning, "mtu", &found, "Use the same MTU on all hosts, or allow ICMP \"fragmentation needed\" between them. Otherwise large responses hang.");
+            findings.warning("mtu", &found, "Use the same MTU on all hosts, or allow ICMP \"fragmentation needed\" between them. Otherwise large responses hang.");
         }
         of_host(&mut findings, role, facts, now);
         if let Some(agent) = &facts.agent {
@@ -174,8 +180,7 @@ pub(super) fn from_health(row: Row) -> Option<Finding> {
 fn of_control_plane(findings: &mut Findings, status: &DescribeControlPlaneResponse, now: f64) {
     if !status.members.iter().any(ControlPlaneMember::leader) {
         let advice = "Start the servers that are down (see `ctl status`). If a majority is permanently lost, run `ctl server recover`.";
-        findings.add(
-            Severity::Problem,
+        findings.problem(
             "roles",
             "there is no leader, so no host was checked",
             advice,
@@ -185,31 +190,20 @@ fn of_control_plane(findings: &mut Findings, status: &DescribeControlPlaneRespon
             "the number of servers ({}) is even, so the cluster tolerates no more failures than with one server fewer",
             status.members.len()
         );
-        findings.add(Severity::Warning, "roles", &found, "Join one more server.");
+        findings.warning("roles", &found, "Join one more server.");
     }
     for warning in status.load_balancers.iter().flat_map(|node| &node.warning) {
-        findings.add(
-            Severity::Warning,
-            "health",
-            warning,
-            "Run `ctl listener update`.",
-        );
+        findings.warning("health", warning, "Run `ctl listener update`.");
     }
     for problem in &status.network_problems {
-        findings.add(
-            Severity::Problem,
+        findings.problem(
             "ports",
             problem,
             "Run `ctl network describe` to see the links and their ports.",
         );
     }
     for problem in &status.registry_problems {
-        findings.add(
-            Severity::Warning,
-            "disks",
-            problem,
-            "Run `ctl registry describe` for details.",
-        );
+        findings.warning("disks", problem, "Run `ctl registry describe` for details.");
     }
     of_backups(findings, status, now);
 }
@@ -217,16 +211,14 @@ fn of_control_plane(findings: &mut Findings, status: &DescribeControlPlaneRespon
 fn of_backups(findings: &mut Findings, status: &DescribeControlPlaneResponse, now: f64) {
     let recovery = status.recovery.clone().unwrap_or_default();
     if recovery.lacks_key() {
-        findings.add(
-            Severity::Problem,
+        findings.problem(
             "backups",
             "there is no recovery key, so the state is not backed up to other hosts",
             "Run `ctl backup key`.",
         );
     }
     if let Some(risk) = &recovery.risk {
-        findings.add(
-            Severity::Warning,
+        findings.warning(
             "backups",
             risk,
             "Add a host with `ctl host add`, or use a bucket with `ctl backup schedule` and `ctl volume bucket`.",
@@ -240,8 +232,7 @@ fn of_backups(findings: &mut Findings, status: &DescribeControlPlaneResponse, no
             .filter(|at| now - at > 2.0 * every + 3600.0);
         let late = late.map(|at| format!("the last backup was at {}", time(Some(at))));
         if let Some(trouble) = schedule.trouble.clone().or(late) {
-            findings.add(
-                Severity::Problem,
+            findings.problem(
                 "backups",
                 &trouble,
                 "Fix the cause, or change the destination with `ctl backup schedule`. If a volume's host is lost, run `ctl restore --volumes`.",
@@ -252,7 +243,7 @@ fn of_backups(findings: &mut Findings, status: &DescribeControlPlaneResponse, no
 
 fn of_host(findings: &mut Findings, role: &RoleReport, facts: &RoleFacts, now: f64) {
     if let Some(found) = &facts.address_problem {
-        findings.add(Severity::Problem, "roles", found, facts.address_advice());
+        findings.problem("roles", found, facts.address_advice());
     }
     let offset = role.clock_offset_seconds();
     if offset.abs() > CLOCK_OFFSETS.0 {
@@ -285,8 +276,7 @@ fn of_host(findings: &mut Findings, role: &RoleReport, facts: &RoleFacts, now: f
         );
     }
     for server in &facts.unreachable_servers {
-        findings.add(
-            Severity::Problem,
+        findings.problem(
             "ports",
             &format!("it cannot reach {server}"),
             "Start that server, or allow this host to reach the server's port in the firewall.",
@@ -311,16 +301,14 @@ fn of_agent(findings: &mut Findings, facts: &RoleFacts, agent: &AgentFacts) {
     let mut numbers = facts.kernel().split(['.', '-']).map(str::parse);
     if matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) < OLDEST_KERNEL)
     {
-        findings.add(
-            Severity::Warning,
+        findings.warning(
             "kernel",
             &format!("kernel {} is older than 5.6", facts.kernel()),
             "Boot a newer kernel.",
         );
     }
     for feature in &agent.missing_kernel_features {
-        findings.add(
-            Severity::Problem,
+        findings.problem(
             "kernel",
             &format!("its kernel lacks {feature}"),
             "Boot a kernel that has this feature, and do not disable it on the kernel command line.",
@@ -328,8 +316,7 @@ fn of_agent(findings: &mut Findings, facts: &RoleFacts, agent: &AgentFacts) {
     }
     if agent.forwards_packets == Some(false) {
         let advice = "Remove `net.ipv4.ip_forward = 0` from /etc/sysctl.d, and run `sysctl net.ipv4.ip_forward=1`.";
-        findings.add(
-            Severity::Problem,
+        findings.problem(
             "kernel",
             "IP forwarding is disabled, so its containers are unreachable",
             advice,
@@ -340,8 +327,7 @@ fn of_agent(findings: &mut Findings, facts: &RoleFacts, agent: &AgentFacts) {
             "In that chain, accept UDP 8472 (51820 with WireGuard) and TCP 51678 from the other hosts, and {} for tasks in host network mode.",
             agent.dynamic_ports()
         );
-        findings.add(
-            Severity::Warning,
+        findings.warning(
             "firewall",
             &format!(
                 "chain {chain} drops incoming packets and has no rule for the task network's ports"
@@ -350,8 +336,7 @@ fn of_agent(findings: &mut Findings, facts: &RoleFacts, agent: &AgentFacts) {
         );
     }
     if agent.legacy_firewall_drops() {
-        findings.add(
-            Severity::Problem,
+        findings.problem(
             "firewall",
             "legacy iptables rules drop forwarded packets",
             "Allow the interfaces roadstead0 and rs+ in the FORWARD chain.",
