@@ -195,7 +195,7 @@ impl SecurityGroups {
         let closed = closed.map(|(transport, port)| {
             format!(
                 "No security group of service {name} ({}) lets load balancers in on {} {port}. Add an ingress rule from the load balancer's group.",
-                groups.join(", "), transport_name(transport)
+                groups.join(", "), transport.name().to_uppercase()
             )
         });
         unknown
@@ -263,13 +263,6 @@ fn transports(state: &ClusterState, balancer: &ServiceLoadBalancer) -> &'static 
         .target_groups
         .get(&balancer.target_group)
         .map_or(&[Protocol::Tcp], |group| group.spec.protocol.transports())
-}
-
-fn transport_name(transport: Protocol) -> &'static str {
-    match transport {
-        Protocol::Tcp => "TCP",
-        Protocol::Udp => "UDP",
-    }
 }
 
 /// Reports a network ACL that blocks one of the subnets of `owner`.

@@ -16,7 +16,7 @@ use roadstead_core::state::load_balancer::{Listener, LoadBalancer};
 use roadstead_proto::lb;
 
 use super::in_force::members_in_range;
-use super::{SecurityGroups, acl_problem, transport_name};
+use super::{SecurityGroups, acl_problem};
 use crate::store::document;
 
 /// The attribute in which an agent reports the subnet of its bridge.
@@ -179,7 +179,7 @@ impl SecurityGroups {
         let problem = |(listener, transport, balancer): (&Listener, Protocol, &LoadBalancer)| {
             let (name, port) = (&balancer.name, listener.port);
             rules.peers(balancer, transport, port).next().is_none().then(|| format!(
-                "No security group of load balancer {name} admits any client on {} {port}. Add an ingress rule.", transport_name(transport)
+                "No security group of load balancer {name} admits any client on {} {port}. Add an ingress rule.", transport.name().to_uppercase()
             ))
         };
         with_groups(state)
