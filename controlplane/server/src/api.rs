@@ -237,8 +237,7 @@ impl Api {
         key: &AccessKey,
     ) -> Result<String, ApiError> {
         let name = sealing::access_key(id);
-        let secret = self.services.sealing.open(&name, &key.secret).await?;
-        Ok(String::from_utf8_lossy(&secret).into_owned())
+        Ok(self.services.sealing.open_text(&name, &key.secret).await?)
     }
 }
 

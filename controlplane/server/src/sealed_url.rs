@@ -28,8 +28,7 @@ pub(crate) async fn open(sealing: &Sealing, stored: &str) -> Result<String, Seal
     let Some(sealed) = SealedUrl::parse(stored) else {
         return Ok(stored.to_owned());
     };
-    let url = Box::pin(sealing.open(NAME, &sealed.value)).await?;
-    Ok(String::from_utf8_lossy(&url).into_owned())
+    Box::pin(sealing.open_text(NAME, &sealed.value)).await
 }
 
 /// Returns the scheme, host and port of a stored URL.

@@ -105,6 +105,15 @@ impl Sealing {
         }
     }
 
+    /// Like [`Self::open`], for text. Invalid UTF-8 is replaced.
+    pub(crate) async fn open_text(
+        &self,
+        name: &str,
+        sealed: &Sealed,
+    ) -> Result<String, SealingError> {
+        Ok(String::from_utf8_lossy(&self.open(name, sealed).await?).into_owned())
+    }
+
     /// Opens a secret that was sealed under `name`, using the key with fingerprint `with`.
     pub(crate) async fn open_with(
         &self,

@@ -138,17 +138,11 @@ impl Notifier {
         if pending.is_empty() {
             return Ok(0);
         }
+        let name = secret_name(&topic.name);
+        let plain = text.as_bytes();
         let sealed = match kms_key(&self.store.newest(), topic)? {
-            Some(key) => {
-                self.sealing
-                    .seal_with_kms(&key, &secret_name(&topic.name), text.as_bytes())
-                    .await?
-            }
-            None => {
-                self.sealing
-                    .seal(&secret_name(&topic.name), text.as_bytes())
-                    .await?
-            }
+            Some(key) => self.sealing.seal_with_kms(&key, &name, plain).await?,
+            None => self.sealing.seal(&name, plain).await?,
         };
         let message = TopicMessage {
             topic: topic.name.clone(),
@@ -190,13 +184,9 @@ impl Notifier {
         topic: &str,
         subscription: &Subscription,
     ) -> Result<String, ApiError> {
-        Ok(String::from_utf8_lossy(
-            &self
-                .sealing
-                .open(&secret_name(topic), &subscription.endpoint)
-                .await?,
-        )
-        .into_owned())
+        let name = secret_name(topic);
+        let endpoint = self.sealing.open_text(&name, &subscription.endpoint);
+        Ok(endpoint.await?)
     }
 }
 

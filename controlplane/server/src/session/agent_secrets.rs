@@ -316,8 +316,7 @@ async fn environment_file(
         )));
     };
     let sealed_as = sealing::environment_file(object);
-    let content = sealing.open(&sealed_as, &file.content).await?;
-    Ok(String::from_utf8_lossy(&content).into_owned())
+    Ok(sealing.open_text(&sealed_as, &file.content).await?)
 }
 
 /// Parses `VARIABLE=VALUE` lines like ecs-agent: the last duplicate wins, and malformed lines are ignored.

@@ -304,9 +304,7 @@ async fn post<T: DeserializeOwned>(
     form: &[(&str, &str)],
 ) -> Result<T, Status> {
     let secret = match &provider.client_secret {
-        Some(sealed) => Some(
-            String::from_utf8_lossy(&api.services.sealing.open(NAME, sealed).await?).into_owned(),
-        ),
+        Some(sealed) => Some(api.services.sealing.open_text(NAME, sealed).await?),
         None => None,
     };
     let answer = issuer::post(url, form, &provider.client_id, secret.as_deref()).await;

@@ -49,15 +49,8 @@ pub(super) async fn read(api: &Api, project: &str, hashes: Vec<&str>) -> Result<
             continue;
         };
         let sealed_as = sealing::secret(&name, &version.id);
-        let value = api
-            .services
-            .sealing
-            .open(&sealed_as, &version.value)
-            .await?;
-        values.insert(
-            hash.to_owned(),
-            String::from_utf8_lossy(&value).into_owned(),
-        );
+        let value = api.services.sealing.open_text(&sealed_as, &version.value);
+        values.insert(hash.to_owned(), value.await?);
     }
     Ok(values)
 }
