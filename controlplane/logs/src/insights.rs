@@ -86,11 +86,9 @@ impl Query {
     /// # Errors
     /// Fails if the query exceeds its time or memory, or is cancelled.
     pub fn run(&self, search: &Search) -> Result<Table, SearchError> {
-        let (ranking, groups, matched) = (
-            Mutex::new(Ranking::default()),
-            Mutex::new(Groups::default()),
-            AtomicU64::new(0),
-        );
+        let ranking = Mutex::new(Ranking::default());
+        let groups = Mutex::new(Groups::default());
+        let matched = AtomicU64::new(0);
         let visit = |batch: &Batch<'_>| {
             let log = batch.stream.key().into();
             for event in batch.matches() {

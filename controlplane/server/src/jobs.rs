@@ -151,10 +151,8 @@ struct Failure {
 
 async fn run(mut job: Job<'_>, term: &LeaderTerm, mut states: watch::Receiver<Arc<ClusterState>>) {
     let (mut subjects, mut running) = (BTreeMap::<String, Subject>::new(), FuturesUnordered::new());
-    let (mut now, mut wake) = (
-        Instant::now(),
-        Instant::now() + job.interval.min(FIRST_PASS),
-    );
+    let mut now = Instant::now();
+    let mut wake = Instant::now() + job.interval.min(FIRST_PASS);
 
     loop {
         tokio::select! {
@@ -214,10 +212,8 @@ async fn run(mut job: Job<'_>, term: &LeaderTerm, mut states: watch::Receiver<Ar
 }
 
 async fn take(job: &'static str, step: Step<'_>) -> (String, Result<(), JobError>) {
-    let (request_id, subject) = (
-        step.request_id.as_deref(),
-        Some(&step.subject).filter(|subject| !subject.is_empty()),
-    );
+    let request_id = step.request_id.as_deref();
+    let subject = Some(&step.subject).filter(|subject| !subject.is_empty());
     let span = info_span!("job", request_id = request_id.map(display), job, subject);
 
     let result = trace::resume(request_id, step.work)

@@ -330,10 +330,8 @@ pub(crate) fn check_instances(
     state: &ClusterState,
     cluster: &ClusterName,
 ) -> Result<(), Rejection> {
-    let (mut instances, cluster) = (
-        state.container_instances.values(),
-        state.host_cluster(cluster),
-    );
+    let mut instances = state.container_instances.values();
+    let cluster = state.host_cluster(cluster);
     let can_grow = HostGroup::providers(state, cluster).next().is_some();
     if can_grow
         || instances.any(|instance| {

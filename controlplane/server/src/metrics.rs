@@ -209,10 +209,8 @@ impl Metrics {
         threads: &Arc<Semaphore>,
         work: impl FnOnce(&MetricStore) -> T + Send + 'static,
     ) -> T {
-        let (turn, store) = (
-            Arc::clone(threads).acquire_owned().await,
-            Arc::clone(&self.store),
-        );
+        let turn = Arc::clone(threads).acquire_owned().await;
+        let store = Arc::clone(&self.store);
         let done = roadstead_client::spawn_blocking(move || {
             // Hold the permit until the work finishes, even if the client disconnects.
             let _turn = turn;

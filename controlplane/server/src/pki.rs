@@ -58,10 +58,8 @@ pub(crate) fn create_authority(
 
 /// Creates a successor to the current CA.
 pub(crate) fn rotation(state: &ClusterState, lifetime: Duration) -> Result<TrustChange, PkiError> {
-    let (key, number) = (
-        roadstead_client::crypto::generate_key()?,
-        state.trust.number() + 1,
-    );
+    let key = roadstead_client::crypto::generate_key()?;
+    let number = state.trust.number() + 1;
     let params = authority_params(
         &format!("{} {number}", state.identity.control_plane_id),
         lifetime,

@@ -39,10 +39,8 @@ pub(crate) async fn request<T>(
     operation: &str,
     work: futures_util::future::BoxFuture<'_, T>,
 ) -> T {
-    let (span, started) = (
-        info_span!("request", request_id = %id, %operation),
-        Instant::now(),
-    );
+    let span = info_span!("request", request_id = %id, %operation);
+    let started = Instant::now();
     let response = resume(Some(id), work).instrument(span.clone()).await;
 
     if started.elapsed() > SLOW {

@@ -213,10 +213,8 @@ impl ExpressionParser {
                 vec![(std::ops::Sub::sub, operand)],
             ));
         }
-        let (is_number, start) = (
-            scanner.peek().is_some_and(|next| next.is_ascii_digit()),
-            scanner.rest,
-        );
+        let is_number = scanner.peek().is_some_and(|next| next.is_ascii_digit());
+        let start = scanner.rest;
         let name = field_name(scanner)?;
         if is_number {
             let value = number(&name).or_else(|| function::milliseconds(&name));

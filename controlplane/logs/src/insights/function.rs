@@ -124,10 +124,8 @@ fn replace(arguments: &[Value]) -> Option<Value> {
 
 fn substring(arguments: &[Value]) -> Option<Value> {
     let index = |value| usize::try_from(integer(value)?).ok();
-    let (start, length) = (
-        index(&arguments[1])?,
-        arguments.get(2).map_or(Some(usize::MAX), index)?,
-    );
+    let start = index(&arguments[1])?;
+    let length = arguments.get(2).map_or(Some(usize::MAX), index)?;
     Some(
         text(&arguments[0])?
             .chars()

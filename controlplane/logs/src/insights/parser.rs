@@ -46,10 +46,8 @@ impl Query {
         if scanner.peek().is_some() {
             return scanner.expected("| before the next command");
         }
-        let (mut columns, mut seen) = (
-            parser.displayed.unwrap_or(parser.query.columns),
-            BTreeSet::new(),
-        );
+        let mut columns = parser.displayed.unwrap_or(parser.query.columns);
+        let mut seen = BTreeSet::new();
         columns.retain(|name| seen.insert(Arc::clone(name)));
         if columns.is_empty() {
             columns = vec![TIMESTAMP.into(), MESSAGE.into()];

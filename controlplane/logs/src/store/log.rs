@@ -248,10 +248,8 @@ fn is_old(file: &Span, now: i64) -> bool {
 /// Returns how many bytes of `lines` belong in a plain file. A file ends between two events.
 fn fitting(lines: &[u8], file: &Span, stream: &LogStream) -> usize {
     let up_to = |bytes: u64| line::next_start(lines, bytes.saturating_sub(file.bytes()));
-    let (min, max) = (
-        up_to(BLOCK_BYTES),
-        up_to(BLOCK_BYTES + 2 * MAX_EVENT_BYTES as u64),
-    );
+    let min = up_to(BLOCK_BYTES);
+    let max = up_to(BLOCK_BYTES + 2 * MAX_EVENT_BYTES as u64);
     if min == max {
         return min;
     }

@@ -168,10 +168,8 @@ impl Segment {
             .records
             .partition_point(|record| record.span.end <= offset);
         let record = self.records.get(index)?;
-        let (offsets, bytes) = (
-            record.span.begin..record.span.end,
-            self.starts(index).0..record.block_end,
-        );
+        let offsets = record.span.begin..record.span.end;
+        let bytes = self.starts(index).0..record.block_end;
         Some(match self.archived.clone() {
             Some(object) => Ok(Stored::Archived {
                 offsets,

@@ -32,10 +32,8 @@ pub(crate) fn allows(
     ] {
         context.insert(key.to_owned(), Vec::from_iter(value));
     }
-    let (action, resource) = (
-        format!("elasticfilesystem:{action}"),
-        arn(state, &system.id),
-    );
+    let action = format!("elasticfilesystem:{action}");
+    let resource = arn(state, &system.id);
     let request = Request {
         action: &action,
         resource: &resource,

@@ -84,10 +84,8 @@ impl Filters {
         if filters.is_empty() {
             return;
         }
-        let (block, now) = (
-            Block::from_lines(0, lines, stream.multiline.as_deref()),
-            crate::metrics::now(),
-        );
+        let block = Block::from_lines(0, lines, stream.multiline.as_deref());
+        let now = crate::metrics::now();
         for event in block.events(&block.offsets) {
             let at = (event.timestamp.unsigned_abs() / 1000).min(now);
             for filter in filters

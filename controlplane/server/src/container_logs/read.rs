@@ -140,12 +140,10 @@ impl ContainerLogs {
                 .flat_map(|response| response.streams),
         );
         stored.sort_by_key(|stream| Reverse(stream.written_at));
-        let (all, mut seen) = (
-            stream::named(state, cluster, name)
-                .into_iter()
-                .chain(stored.into_iter().map(from_proto)),
-            BTreeSet::new(),
-        );
+        let all = stream::named(state, cluster, name)
+            .into_iter()
+            .chain(stored.into_iter().map(from_proto));
+        let mut seen = BTreeSet::new();
         Ok(all.filter(|stream| seen.insert(stream.key())).collect())
     }
 
@@ -350,10 +348,8 @@ fn backlog_notice(previous: &Part, gap: Range<u64>) -> Option<Part> {
     if gap.end == u64::MAX {
         return None;
     }
-    let (timestamp, bytes) = (
-        lines(previous, gap.end).last()?.timestamp,
-        gap.end - gap.start,
-    );
+    let timestamp = lines(previous, gap.end).last()?.timestamp;
+    let bytes = gap.end - gap.start;
     let notice = format!(
         "{timestamp} stderr [roadstead] skipped {bytes} bytes that the host has not delivered yet\n"
     );

@@ -66,10 +66,8 @@ impl Console {
         }
         match request.uri().path().strip_prefix(PREFIX) {
             Some("socket") if request.headers().contains_key(SEC_WEBSOCKET_KEY) => {
-                let (monitor, address) = (
-                    Arc::clone(&self.monitor),
-                    aws::address(request.headers(), from),
-                );
+                let monitor = Arc::clone(&self.monitor);
+                let address = aws::address(request.headers(), from);
                 self.tabs.accept(request, move |socket| {
                     connection::serve(monitor, from, address, socket)
                 })

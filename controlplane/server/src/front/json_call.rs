@@ -81,10 +81,8 @@ impl JsonCall {
             ),
         };
         let (user, from) = (peer.as_str(), origin.address);
-        let (service, name) = (
-            operation.service.map_or("roadstead", Service::name),
-            operation.name,
-        );
+        let service = operation.service.map_or("roadstead", Service::name);
+        let name = operation.name;
         if let Err(denial) = allowed {
             audit().end(audit::DENIED);
             let fault = denial.into_fault(protocol);

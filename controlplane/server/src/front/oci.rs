@@ -115,11 +115,9 @@ fn log(
     status: StatusCode,
     reason: Option<&str>,
 ) {
-    let (from, method, path) = (
-        from.address,
-        &head.method,
-        format!("{:.400}", head.uri.path()),
-    );
+    let from = from.address;
+    let method = &head.method;
+    let path = format!("{:.400}", head.uri.path());
     // Every client first tries without credentials, which does not count as a denial.
     let is_refused = status == StatusCode::FORBIDDEN
         || (status == StatusCode::UNAUTHORIZED && credentials::basic(head).is_some());

@@ -39,10 +39,8 @@ pub(crate) fn job<'a>(
     act: impl Fn(Decision) -> Work<'a> + Send + 'a,
 ) -> Job<'a> {
     let term = Arc::clone(term);
-    let (mut seen, mut active) = (
-        ClusterState::default().releases,
-        BTreeMap::<_, Timers>::new(),
-    );
+    let mut seen = ClusterState::default().releases;
+    let mut active = BTreeMap::<_, Timers>::new();
 
     let job = Job::new("release", INTERVAL, move |state| {
         if !seen.ptr_eq(&state.releases) {

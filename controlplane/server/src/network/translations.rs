@@ -51,10 +51,8 @@ impl<'a> Translations<'a> {
         let mut all = Vec::new();
         if let Some(node) = self.nodes.nearest(host) {
             for listener in state.distinct_listeners() {
-                let (from, to) = (
-                    (host.subnet.listeners(), listener.port),
-                    (node, listener.port),
-                );
+                let from = (host.subnet.listeners(), listener.port);
+                let to = (node, listener.port);
                 all.extend(
                     listener
                         .protocol

@@ -86,10 +86,8 @@ impl Notifier {
 
 fn body(state: &ClusterState, name: &str, call: &AlarmCall) -> Value {
     let transition = &call.transition;
-    let (new_state, time) = (
-        transition.to.name(),
-        UNIX_EPOCH + transition.at.since(Timestamp(0)),
-    );
+    let new_state = transition.to.name();
+    let time = UNIX_EPOCH + transition.at.since(Timestamp(0));
     json!({
         "Id": call.id,
         "AlarmName": name,

@@ -125,11 +125,9 @@ impl Notifier {
             ChannelKind::Slack => post(message.slack()).await,
             ChannelKind::PagerDuty => post(message.pager_duty(&key)).await,
             ChannelKind::Webhook => {
-                let (id, timestamp, body) = (
-                    message.id(),
-                    (clock::now().0 / 1000).to_string(),
-                    message.webhook().to_string(),
-                );
+                let id = message.id();
+                let timestamp = (clock::now().0 / 1000).to_string();
+                let body = message.webhook().to_string();
                 let signature = signature(&key, &id, &timestamp, &body)?;
                 webhook::send(
                     http,

@@ -121,10 +121,8 @@ impl Mail<'_> {
         channel: &Channel,
         url: &str,
     ) -> Result<(Transport, Message), Box<dyn Error + Send + Sync>> {
-        let (url, from) = (
-            check_server(url)?,
-            check_address(channel.mail_from.as_deref().unwrap_or_default())?,
-        );
+        let url = check_server(url)?;
+        let from = check_address(channel.mail_from.as_deref().unwrap_or_default())?;
         webhook::resolve(&url).await?;
         let host = nix::unistd::gethostname().unwrap_or_default();
         let transport = Transport::from_url(url.as_str())?

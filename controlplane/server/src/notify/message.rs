@@ -78,10 +78,8 @@ impl Message<'_> {
         let link = self.link.as_ref().map_or_else(String::new, |link| {
             format!("<{}|Open the console>", escape(link))
         });
-        let (status, title) = (
-            self.phase.name().to_uppercase(),
-            escape(&one_line(&self.incident.alert.title)),
-        );
+        let status = self.phase.name().to_uppercase();
+        let title = escape(&one_line(&self.incident.alert.title));
         let text = format!(
             "*{status}* `{title}`\n```\n{}\n```\n{link}",
             escape(&self.details())

@@ -138,10 +138,8 @@ fn has_signed(
         let root = CertificateDer::from_pem_slice(authority.certificate.as_bytes()).ok()?;
         let roots = [webpki::anchor_from_trusted_cert(&root).ok()?];
         let at = UnixTime::since_unix_epoch(ends.since(Timestamp(0)));
-        let (own, usage) = (
-            webpki::EndEntityCert::try_from(own).ok()?,
-            webpki::KeyUsage::client_auth(),
-        );
+        let own = webpki::EndEntityCert::try_from(own).ok()?;
+        let usage = webpki::KeyUsage::client_auth();
         let path = own.verify_for_usage(
             webpki::ALL_VERIFICATION_ALGS,
             &roots,

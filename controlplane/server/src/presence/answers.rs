@@ -67,10 +67,8 @@ fn growth(before: &Traffic, after: &Traffic, bounds: &[u64]) -> ResponseStats {
     let answered = grown(&before.by_target, &after.by_target);
     let failed = after.failed.saturating_sub(before.failed);
     // The last bucket has no upper bound, so use its lower bound.
-    let (starts, ends) = (
-        [&0].into_iter().chain(bounds),
-        bounds.iter().chain(bounds.last()),
-    );
+    let starts = [&0].into_iter().chain(bounds);
+    let ends = bounds.iter().chain(bounds.last());
     let buckets = starts.zip(ends).map(|(from, to)| (*from, *to.max(from)));
     let latencies = buckets.zip(grown(&before.buckets, &after.buckets));
     ResponseStats {

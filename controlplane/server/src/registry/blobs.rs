@@ -133,11 +133,9 @@ impl Registry {
     }
 
     pub(super) fn check_room(&self, bytes: u64) -> Result<(), Rejection> {
-        let (id, directory, percent) = (
-            self.node.id(),
-            &self.config.data_dir,
-            self.config.registry_share,
-        );
+        let id = self.node.id();
+        let directory = &self.config.data_dir;
+        let percent = self.config.registry_share;
         let state = self.node.newest();
         let here = state
             .registry

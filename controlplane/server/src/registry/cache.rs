@@ -95,22 +95,18 @@ impl Registry {
         rule: &CacheRule,
         path: &str,
     ) -> Result<impl Future<Output = Result<(), Fault>> + use<>, ApiError> {
-        let (mut imports, key) = (
-            self.imports.lock(),
-            (name.repository.clone(), name.reference.clone()),
-        );
+        let mut imports = self.imports.lock();
+        let key = (name.repository.clone(), name.reference.clone());
         if imports.len() >= IMPORTS_AT_ONCE && !imports.contains_key(&key) {
             return Err(unavailable(format!(
                 "this server is already fetching {IMPORTS_AT_ONCE} images; try again"
             )));
         }
         let import = imports.entry(key.clone()).or_insert_with(|| {
-            let (registry, name, rule, path) = (
-                Arc::clone(self),
-                name.clone(),
-                rule.clone(),
-                path.to_owned(),
-            );
+            let registry = Arc::clone(self);
+            let name = name.clone();
+            let rule = rule.clone();
+            let path = path.to_owned();
             let task = roadstead_client::spawn(async move {
                 let imported = registry
                     .stop
@@ -138,10 +134,8 @@ impl Registry {
         rule: &CacheRule,
         path: String,
     ) -> Result<(), ApiError> {
-        let (state, new) = (
-            self.node.newest(),
-            Repository::new(&name.repository, clock::now())?,
-        );
+        let state = self.node.newest();
+        let new = Repository::new(&name.repository, clock::now())?;
         let upstream =
             Upstream::connect(rule, self.upstream_login(&state, rule).await?, path).await?;
         let digest = upstream.resolve(&name.reference).await?;

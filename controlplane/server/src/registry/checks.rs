@@ -28,10 +28,8 @@ impl Registry {
         name: &str,
         digest: &Digest,
     ) -> Result<(), ApiError> {
-        let (keys, refused) = (
-            Repository::find(state, name)?.signing_keys,
-            state.registry.settings.refused_severity,
-        );
+        let keys = Repository::find(state, name)?.signing_keys;
+        let refused = state.registry.settings.refused_severity;
         if keys.is_none() && refused.is_none() {
             return Ok(());
         }

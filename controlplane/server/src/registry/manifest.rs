@@ -80,10 +80,8 @@ impl Manifest {
         let document: Document =
             serde_json::from_slice(&bytes).map_err(|error| invalid(&error.to_string()))?;
         let media_type = document.media_type(content_type)?.to_owned();
-        let (mut layers, mut manifests) = (
-            document.layers.unwrap_or_default(),
-            document.manifests.unwrap_or_default(),
-        );
+        let mut layers = document.layers.unwrap_or_default();
+        let mut manifests = document.manifests.unwrap_or_default();
         if layers.len().max(manifests.len()) > MAX_PARTS {
             return Err(invalid(&format!(
                 "it has more than {MAX_PARTS} layers or manifests"

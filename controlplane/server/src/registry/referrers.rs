@@ -44,13 +44,11 @@ impl Registry {
         contents: &Contents,
         wanted: Referrers<'_>,
     ) -> Result<(Vec<Referrer>, Option<Digest>), ApiError> {
-        let (after, most) = (
-            wanted
-                .after
-                .map(|text| text.parse::<Digest>())
-                .transpose()?,
-            wanted.most.unwrap_or(MAX_PAGE_LENGTH).min(MAX_PAGE_LENGTH),
-        );
+        let after = wanted
+            .after
+            .map(|text| text.parse::<Digest>())
+            .transpose()?;
+        let most = wanted.most.unwrap_or(MAX_PAGE_LENGTH).min(MAX_PAGE_LENGTH);
         let mut found: Vec<_> = contents.referrers(wanted.subject).collect();
         found.retain(|(digest, image)| {
             let types = wanted.artifact_types;

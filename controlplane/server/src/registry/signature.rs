@@ -56,10 +56,8 @@ impl Keys {
 
     fn by_bundle(&self, image: &Digest, content: &[u8]) -> Option<bool> {
         let envelope = &serde_json::from_slice::<Value>(content).ok()?["dsseEnvelope"];
-        let (kind, payload) = (
-            envelope["payloadType"].as_str()?,
-            STANDARD.decode(envelope["payload"].as_str()?).ok()?,
-        );
+        let kind = envelope["payloadType"].as_str()?;
+        let payload = STANDARD.decode(envelope["payload"].as_str()?).ok()?;
         let statement: Value = serde_json::from_slice(&payload).ok()?;
         let is_about = statement["subject"]
             .as_array()?

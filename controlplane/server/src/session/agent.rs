@@ -107,10 +107,8 @@ impl<L: Log> Agents<L> {
                 ));
             }
         };
-        let (report, copies) = (
-            register.network.take(),
-            std::mem::take(&mut register.volume_copies),
-        );
+        let report = register.network.take();
+        let copies = std::mem::take(&mut register.volume_copies);
         let is_supported = register.takes_fixed_names;
         let known = register.known_tasks.take().unwrap_or_default();
         let reserve = register.memory_reserve_mib;

@@ -127,10 +127,8 @@ impl Evaluation<'_> {
             now,
         } = self.steps;
         let is_long = end - start > LONG;
-        let (start, end) = (
-            start.saturating_sub(source.offset),
-            end.saturating_sub(source.offset),
-        );
+        let start = start.saturating_sub(source.offset);
+        let end = end.saturating_sub(source.offset);
         let age = now.saturating_sub(start.saturating_sub(source.range.unwrap_or(0)));
         let resolution = source.range.map_or(step, |range| step.min(range / 4));
         let tier = Tier::choose(age / 1000, |step| is_long && step * 1000 <= resolution);

@@ -103,11 +103,9 @@ pub(crate) async fn start(
     may_read: &(dyn Fn(&LogStream) -> Result<(), ApiError> + Sync),
 ) -> Result<mpsc::Receiver<Result<SearchLogsResponse, Status>>, ApiError> {
     let (matcher, query) = compile(&request)?;
-    let (state, cluster, logs) = (
-        api.newest(),
-        name::cluster(request.cluster.as_deref()),
-        &api.services.logs,
-    );
+    let state = api.newest();
+    let cluster = name::cluster(request.cluster.as_deref());
+    let logs = &api.services.logs;
     let names = names(&state, &cluster, &request.names, request.project.as_deref())?;
     let current = Vec::from_iter(names.iter().flat_map(|name| named(&state, &cluster, name)));
     let mut notes = Vec::from_iter(flush(api, &state, &current).await);

@@ -37,10 +37,8 @@ pub(super) async fn list_groups(
     api: &Api,
     _request: wire::ListLogGroupsRequest,
 ) -> Result<wire::ListLogGroupsResponse, ApiError> {
-    let (state, summary) = (
-        api.read().await?,
-        api.services.logs.refresh_summary().await?,
-    );
+    let state = api.read().await?;
+    let summary = api.services.logs.refresh_summary().await?;
     let archive = document::find(&state, LogArchive::NAME)?.map(describe_archive);
     let mut groups = blocking(move || state.visible_log_groups()).await;
     for name in summary.groups.keys() {
@@ -203,10 +201,8 @@ async fn list_destinations(
     api: &Api,
     _request: wire::ListLogDestinationsRequest,
 ) -> Result<wire::ListLogDestinationsResponse, ApiError> {
-    let (state, summary) = (
-        api.read().await?,
-        api.services.logs.refresh_summary().await?,
-    );
+    let state = api.read().await?;
+    let summary = api.services.logs.refresh_summary().await?;
     let destinations = document::readable::<LogDestination>(&state)
         .into_iter()
         .map(|destination| {

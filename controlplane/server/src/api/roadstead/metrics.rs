@@ -29,10 +29,8 @@ pub(crate) async fn query(
     api: &Api,
     request: wire::QueryMetricsRequest,
 ) -> Result<wire::QueryMetricsResponse, ApiError> {
-    let (since, step) = (
-        request.since_seconds(),
-        request.step_seconds.unwrap_or(INTERVAL),
-    );
+    let since = request.since_seconds();
+    let step = request.step_seconds.unwrap_or(INTERVAL);
     if step == 0 || since.max(step) > Tier::HOURS.retention {
         return Err(Rejection::invalid(
             "A query reaches back at most 366 days, in steps of 1 second to 366 days.",

@@ -59,10 +59,8 @@ async fn start(
     request: &PatchHostsRequest,
     reports: &[RoleReport],
 ) -> Result<wire::HostPatch, ApiError> {
-    let (timeout, named) = (
-        request.timeout_seconds.unwrap_or(DEFAULT_TIMEOUT_SECONDS),
-        &request.container_instance_ids,
-    );
+    let timeout = request.timeout_seconds.unwrap_or(DEFAULT_TIMEOUT_SECONDS);
+    let named = &request.container_instance_ids;
     if !(10..=MAX_TIMEOUT_SECONDS).contains(&timeout) || named.len() > MAX_HOSTS {
         return Err(Rejection::invalid(format!(
             "The timeout must be from 10s to 24h, and a run can have at most {MAX_HOSTS} hosts."

@@ -196,10 +196,8 @@ async fn get(
     api: &Api,
     request: wire::GetProjectRequest,
 ) -> Result<wire::GetProjectResponse, ApiError> {
-    let (cluster, name) = (
-        name::cluster(request.cluster.as_deref()),
-        given(request.name.as_deref(), "name")?,
-    );
+    let cluster = name::cluster(request.cluster.as_deref());
+    let name = given(request.name.as_deref(), "name")?;
     let state = api.read().await?;
     let mut stored: Option<Project> = document::find(&state, &project::key(&cluster, name))?;
     if let Some(project) = &mut stored

@@ -87,10 +87,8 @@ async fn transact(api: &Api, request: TransactRequest) -> Result<TransactRespons
         return response;
     }
 
-    let (mut calls, mut changes) = (
-        std::mem::take(&mut *audited.lock()).into_iter(),
-        changes.lock(),
-    );
+    let mut calls = std::mem::take(&mut *audited.lock()).into_iter();
+    let mut changes = changes.lock();
     while let Some(call) = calls.next() {
         // The last call also gets the changes that are not named after their operation.
         let own = Vec::from_iter(changes.extract_if(.., |change| {

@@ -54,10 +54,8 @@ async fn configure(
     api: &Api,
     request: wire::ConfigureVolumeRequest,
 ) -> Result<wire::VolumeDescription, ApiError> {
-    let (id, state) = (
-        volume_id(request.cluster.as_deref(), request.name.as_deref())?,
-        api.read().await?,
-    );
+    let id = volume_id(request.cluster.as_deref(), request.name.as_deref())?;
+    let state = api.read().await?;
     job::planner(&state, false).check_supported(&id)?;
     let removed = state
         .volume(&id)?
@@ -89,10 +87,8 @@ async fn delete_snapshot(
     api: &Api,
     request: wire::VolumeSnapshotRequest,
 ) -> Result<wire::VolumeSnapshot, ApiError> {
-    let (id, state) = (
-        volume_id(request.cluster.as_deref(), request.name.as_deref())?,
-        api.read().await?,
-    );
+    let id = volume_id(request.cluster.as_deref(), request.name.as_deref())?;
+    let state = api.read().await?;
     let found = volumes::find_snapshot(&state, &id, request.snapshot())?;
     api.command(VolumeChange::DeleteSnapshot(id, found.1.id.clone()).at(clock::now()))
         .await?;
@@ -103,10 +99,8 @@ async fn repositories(
     api: &Api,
     request: wire::VolumeRequest,
 ) -> Result<wire::GetSnapshotRepositoriesResponse, ApiError> {
-    let (id, state) = (
-        volume_id(request.cluster.as_deref(), request.name.as_deref())?,
-        api.read().await?,
-    );
+    let id = volume_id(request.cluster.as_deref(), request.name.as_deref())?;
+    let state = api.read().await?;
     state.volume(&id)?;
     let mut repositories = Vec::new();
     for repository in Vec::from_iter(state.repositories_of(&id)) {

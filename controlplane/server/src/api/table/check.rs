@@ -108,10 +108,8 @@ impl Check {
     }
 
     fn subject<'a>(&'a self, state: &'a ClusterState, caller: &'a Principal) -> Subject<'a> {
-        let (input, members) = (
-            &self.input,
-            RequestFields::from_input(&self.name, &self.input),
-        );
+        let input = &self.input;
+        let members = RequestFields::from_input(&self.name, &self.input);
         Subject {
             state,
             caller,
@@ -224,10 +222,8 @@ impl Check {
 }
 
 fn request_keys(subject: &Subject<'_>) -> Context {
-    let (members, mut keys) = (
-        &subject.members,
-        permission::tag_keys(subject.members.tags()),
-    );
+    let members = &subject.members;
+    let mut keys = permission::tag_keys(subject.members.tags());
     if let Some(boundary) = on::iam::boundary(subject) {
         keys.insert("iam:PermissionsBoundary".to_owned(), vec![boundary]);
     }

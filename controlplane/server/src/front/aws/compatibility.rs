@@ -125,11 +125,9 @@ until an admin [accepts its difference](../guides/terraform.md#accept-a-differen
             Handling::NeedsAcceptance => "needs acceptance",
             Handling::Rejected => "rejected",
         };
-        let (name, subject, explanation) = (
-            difference.name,
-            difference.subject,
-            difference.explanation(),
-        );
+        let name = difference.name;
+        let subject = difference.subject;
+        let explanation = difference.explanation();
         let _ = writeln!(
             section,
             "| `{name}` | {subject} | {handling} | {explanation} |"

@@ -86,10 +86,8 @@ pub(super) async fn follow(call: &ConsoleCall) -> Outcome {
 }
 
 async fn follow_new_streams(call: &ConsoleCall, entries: mpsc::Sender<Entry>) -> Outcome {
-    let (wanted, client) = (
-        call.read::<FollowLogsInput>()?,
-        call.tab.monitor.client().await?,
-    );
+    let wanted = call.read::<FollowLogsInput>()?;
+    let client = call.tab.monitor.client().await?;
     let (mut states, mut readers, mut opened) =
         (call.api().node.watch(), JoinSet::new(), BTreeSet::new());
     let key = |stream: &LogStream| (stream.task.clone(), stream.container.clone());
@@ -183,10 +181,8 @@ async fn readable(
     call: &ConsoleCall,
     wanted: &FollowLogsInput,
 ) -> Result<(Vec<LogStream>, usize), ApiError> {
-    let (state, cluster) = (
-        call.api().newest(),
-        name::cluster(wanted.cluster.as_deref()),
-    );
+    let state = call.api().newest();
+    let cluster = name::cluster(wanted.cluster.as_deref());
     let mut streams = call
         .api()
         .services

@@ -147,12 +147,10 @@ impl Call<'_> {
             }
         };
 
-        let (user, outcome) = (
-            self.caller.name(),
-            response
-                .as_ref()
-                .map_or_else(Status::code, |_| tonic::Code::Ok),
-        );
+        let user = self.caller.name();
+        let outcome = response
+            .as_ref()
+            .map_or_else(Status::code, |_| tonic::Code::Ok);
         // The audit log has every write. The journal has those that fail, and those whose ID appears in later lines.
         if entry.is_some() && (response.is_err() || STARTING_WORK.contains(&self.operation.name)) {
             info!(user, ?outcome, "request finished");

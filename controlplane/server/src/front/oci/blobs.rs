@@ -134,10 +134,8 @@ impl OciRequest<'_> {
 
     /// Returns the digest of a cross-repository mount, if the blob exists and the caller may read it.
     fn mountable(&self) -> Option<Digest> {
-        let (digest, from) = (
-            parameter(self.head, "mount")?.parse().ok()?,
-            parameter(self.head, "from")?,
-        );
+        let digest = parameter(self.head, "mount")?.parse().ok()?;
+        let from = parameter(self.head, "from")?;
         self.check("GetDownloadUrlForLayer", &from).ok()?;
         self.registry
             .reachable(&self.state, &self.state.repository(&from).ok()?, &digest)

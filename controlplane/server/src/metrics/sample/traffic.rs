@@ -255,10 +255,8 @@ impl Counted {
                 }
             }
         }
-        let (name, answers) = (
-            format!("{of}_answer_seconds_count"),
-            self.buckets.values().sum(),
-        );
+        let name = format!("{of}_answer_seconds_count");
+        let answers = self.buckets.values().sum();
         if answers > 0.0 || round.has_counter(&name, labels) {
             round.counter(&name, labels, answers, 1);
             let (name, mut below) = (format!("{of}_answer_seconds_bucket"), 0.0);

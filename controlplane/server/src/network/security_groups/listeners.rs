@@ -93,10 +93,8 @@ impl SecurityGroups {
         let (groups, rules) = (Self::from_state(state), Rules::from_state(state));
         let (arns, mut by_listener) = (state.arns(), BTreeMap::new());
         for (listener, transport, balancer) in enforced {
-            let (peers, arn) = (
-                rules.peers(balancer, transport, listener.port),
-                arns.listener(&listener.id),
-            );
+            let peers = rules.peers(balancer, transport, listener.port);
+            let arn = arns.listener(&listener.id);
             let admitted: Vec<IpNet> = peers
                 .flat_map(|peer| {
                     groups.addresses(peer, groups.subnets.vpc(&balancer.settings.subnets), host)

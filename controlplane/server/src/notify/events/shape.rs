@@ -75,13 +75,11 @@ fn deployment_detail(deployment: &Deployment) -> Value {
         RolloutState::Completed => ("INFO", "SERVICE_DEPLOYMENT_COMPLETED", "completed"),
         RolloutState::Failed => ("ERROR", "SERVICE_DEPLOYMENT_FAILED", "failed"),
     };
-    let (id, cause) = (
-        deployment.id.to_string(),
-        deployment
-            .failure
-            .as_ref()
-            .map_or_else(String::new, |failure| format!(": {failure}")),
-    );
+    let id = deployment.id.to_string();
+    let cause = deployment
+        .failure
+        .as_ref()
+        .map_or_else(String::new, |failure| format!(": {failure}"));
     json!({"eventType": level, "eventName": name, "deploymentId": id, "reason": format!("ECS deployment {id} {outcome}{cause}.")})
 }
 

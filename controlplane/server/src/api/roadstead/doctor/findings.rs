@@ -109,10 +109,8 @@ pub(super) fn of(
         findings.problem("roles", found, advice);
     }
     let facts = || roles.iter().filter_map(|role| role.facts.as_ref());
-    let (largest_mtu, newest) = (
-        facts().filter_map(|facts| facts.mtu).max(),
-        facts().map(RoleFacts::format).max(),
-    );
+    let largest_mtu = facts().filter_map(|facts| facts.mtu).max();
+    let newest = facts().map(RoleFacts::format).max();
     for role in roles {
         findings.1 = role.title();
         if let Some(trouble) = &role.trouble {

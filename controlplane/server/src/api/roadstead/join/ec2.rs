@@ -114,10 +114,8 @@ async fn find_group(
     settings: &AwsSettings,
     identity: &InstanceIdentity,
 ) -> Result<JoinGroup, Status> {
-    let (id, client) = (
-        &identity.instance_id,
-        api.services.config.aws_client.in_region(&identity.region),
-    );
+    let id = &identity.instance_id;
+    let client = api.services.config.aws_client.in_region(&identity.region);
     let input = json!({"InstanceIds.member.1": id});
     let response = timeout(
         AWS_TIMEOUT,

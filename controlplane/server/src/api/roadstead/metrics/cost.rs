@@ -51,10 +51,8 @@ pub(super) async fn describe(
         for service in state.services.keys().filter(|id| id.cluster == cluster) {
             uses.extend(used(store, service, since)?.map(|used| (service.clone(), used)));
         }
-        let (bill, spare) = (
-            cost::bill(&state, &cluster, &uses),
-            cost::spare(&state, &cluster),
-        );
+        let bill = cost::bill(&state, &cluster, &uses);
+        let spare = cost::spare(&state, &cluster);
         let reserved: f64 = bill.groups.iter().map(|group| group.cost).sum();
         let groups = Vec::from_iter(bill.groups.into_iter().map(|each| group(each, prices)));
         Ok(DescribeCostResponse {

@@ -61,10 +61,8 @@ impl Inventory<'_> {
         resources.extend(uploads.map(|name| resource(Kind::Files, name.as_str())));
 
         // `ctl secret set` adds variables without recording them. They can also predate a project that was never deployed.
-        let (prefix, is_delegated) = (
-            project::variables_prefix(&self.project.name),
-            self.project.is_delegated(),
-        );
+        let prefix = project::variables_prefix(&self.project.name);
+        let is_delegated = self.project.is_delegated();
         let variables = self
             .state
             .secrets_under(&prefix)
@@ -236,10 +234,8 @@ pub(super) fn delete_action(kind: Kind) -> &'static str {
 /// Finds `LOAD-BALANCER:PORT`.
 pub(super) fn listener<'a>(state: &'a ClusterState, name: &str) -> Option<&'a Listener> {
     let (balancer, port) = name.split_once(':')?;
-    let (balancer, port) = (
-        state.load_balancers.get(&LoadBalancerName::new(balancer))?,
-        port.parse::<u16>().ok()?,
-    );
+    let balancer = state.load_balancers.get(&LoadBalancerName::new(balancer))?;
+    let port = port.parse::<u16>().ok()?;
     state
         .listeners_of(&balancer.name)
         .find(|listener| listener.port == port)

@@ -13,10 +13,8 @@ pub(super) async fn switch(
     api: &Api,
     request: SwitchProtocolRequest,
 ) -> Result<SwitchProtocolResponse, ApiError> {
-    let (tcp, http) = (
-        (TargetProtocol::Tcp, ListenerProtocol::Tcp),
-        (TargetProtocol::Http, ListenerProtocol::Http),
-    );
+    let tcp = (TargetProtocol::Tcp, ListenerProtocol::Tcp);
+    let http = (TargetProtocol::Http, ListenerProtocol::Http);
     let ((group_from, listener_from), (group_to, listener_to)) = match request.protocol() {
         "HTTP" => (tcp, http),
         "TCP" => (http, tcp),
@@ -52,11 +50,9 @@ pub(super) async fn switch(
         .filter(|listener| listener.forwards_to(&name))
     {
         if listener.protocol != listener_from {
-            let (balancer, port, protocol) = (
-                &listener.id.load_balancer,
-                listener.port,
-                listener.protocol.name(),
-            );
+            let balancer = &listener.id.load_balancer;
+            let port = listener.port;
+            let protocol = listener.protocol.name();
             return Err(Rejection::validation(format!("the {protocol} listener {balancer}:{port} forwards to it; delete that listener first")).into());
         }
         commands.push(Command::ModifyListener {

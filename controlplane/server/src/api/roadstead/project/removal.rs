@@ -155,10 +155,8 @@ pub(super) async fn cancel(api: &Api, id: ProjectId) -> Result<(), ApiError> {
 
 /// Call it in a transaction, which conflicts if the removal has changed since its start.
 async fn store(api: &Api, project: ProjectId, after: Option<Removal>) -> Result<(), ApiError> {
-    let (before, after) = (
-        api.newest().removals.get(&project).cloned(),
-        after.map(Arc::new),
-    );
+    let before = api.newest().removals.get(&project).cloned();
+    let after = after.map(Arc::new);
     if before == after {
         return Ok(());
     }
@@ -325,13 +323,11 @@ async fn expire(api: &Api, id: ProjectId) -> Result<(), JobError> {
         return Err(JobError::Reported);
     }
 
-    let (api, id) = (
-        state
-            .authors
-            .get(&automation)
-            .map_or_else(|| api.clone(), |author| api.for_author(author)),
-        &id,
-    );
+    let api = state
+        .authors
+        .get(&automation)
+        .map_or_else(|| api.clone(), |author| api.for_author(author));
+    let id = &id;
     let step = table::transaction(&api, |staged| {
         Box::pin(async move { Pass::new(&staged, id, false)?.run_if_expired().await })
     });

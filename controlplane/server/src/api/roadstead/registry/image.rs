@@ -18,10 +18,8 @@ pub(super) async fn list(
     let state = api.read().await?;
     let contents = state.repository(request.repository())?;
     blocking(move || {
-        let (users, mut tags) = (
-            Users::for_repository(&state, request.repository()),
-            contents.tags_by_image(),
-        );
+        let users = Users::for_repository(&state, request.repository());
+        let mut tags = contents.tags_by_image();
         let mut images: Vec<_> = contents.images.iter().collect();
         images.sort_by_key(|(_, image)| Reverse(image.pushed_at));
         let images = images

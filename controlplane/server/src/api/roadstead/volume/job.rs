@@ -29,10 +29,8 @@ pub(super) async fn start(
     api: &Api,
     request: StartVolumeJobRequest,
 ) -> Result<VolumeJob, ApiError> {
-    let (id, state) = (
-        volume_id(request.cluster.as_deref(), request.name.as_deref())?,
-        api.read_with_volumes().await?,
-    );
+    let id = volume_id(request.cluster.as_deref(), request.name.as_deref())?;
+    let state = api.read_with_volumes().await?;
     let job = plan(&state, &id, &request)?;
     if matches!(job.kind, JobKind::Snapshot(_)) {
         for part in &job.parts {
@@ -179,10 +177,8 @@ pub(super) async fn describe(
 
 pub(super) async fn cancel(api: &Api, request: VolumeRequest) -> Result<VolumeJob, ApiError> {
     const MESSAGE: &str = "it was cancelled";
-    let (id, state) = (
-        volume_id(request.cluster.as_deref(), request.name.as_deref())?,
-        api.read().await?,
-    );
+    let id = volume_id(request.cluster.as_deref(), request.name.as_deref())?;
+    let state = api.read().await?;
     let Some(job) = state.job_of(&id) else {
         state.volume(&id)?;
         return Err(Rejection::client(format!("Volume {} has no running job.", id.name)).into());

@@ -19,10 +19,8 @@ pub(crate) fn new_repository(subject: &Subject<'_>) -> Option<ClusterName> {
 
 /// Requires the same owner for the listeners that forward to the group, because they change with it.
 pub(crate) fn switched_group(subject: &Subject<'_>) -> Option<ClusterName> {
-    let (state, group) = (
-        subject.state,
-        name::target_group(subject.members.text(&["targetGroupArn"])).ok()?,
-    );
+    let state = subject.state;
+    let group = name::target_group(subject.members.text(&["targetGroupArn"])).ok()?;
     let cluster = delegation::owner(state, &TaggedResource::TargetGroup(group.clone()))?;
     let mut listeners = state
         .listeners

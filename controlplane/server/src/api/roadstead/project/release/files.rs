@@ -40,10 +40,8 @@ pub(super) async fn configure(
     request: &ReleaseRequest,
     intent: &mut Intent,
 ) -> Result<(), Status> {
-    let (state, id) = (
-        client.api.newest(),
-        ProjectId::new(&client.cluster, &spec.record.name),
-    );
+    let state = client.api.newest();
+    let id = ProjectId::new(&client.cluster, &spec.record.name);
     let record = stored_record(&state, &id.cluster, &id.name).map_err(ApiError::from)?;
     let is_strict = record.is_protected() || record.environment_of.is_some();
     let stored = state.configuration(&id);

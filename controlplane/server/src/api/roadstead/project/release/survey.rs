@@ -41,10 +41,8 @@ pub(super) async fn current(client: &Client, project: &Spec) -> Result<Current, 
 
 /// Describes only the services, routes and schedules.
 pub(super) async fn resources(client: &Client, project: &Spec) -> Result<Current, Status> {
-    let (state, id) = (
-        client.api.newest(),
-        ProjectId::new(&client.cluster, &project.record.name),
-    );
+    let state = client.api.newest();
+    let id = ProjectId::new(&client.cluster, &project.record.name);
     let mut current = Current {
         has_cluster: state.active_cluster(&client.cluster).is_ok(),
         declarations: state.declarations.get(&id).cloned().unwrap_or_default(),

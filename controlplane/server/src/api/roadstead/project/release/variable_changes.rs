@@ -344,10 +344,8 @@ impl Edit<'_> {
                 "The secret {name} cannot be empty. To remove it, run `ctl env unset {name}`."
             )));
         }
-        let (secret, version) = (
-            format!("{}{name}", variables_prefix(&self.spec.record.name)),
-            id::hex32(),
-        );
+        let secret = format!("{}{name}", variables_prefix(&self.spec.record.name));
+        let version = id::hex32();
         let exists = self.state.secrets.contains_key(&SecretName::new(&secret));
         let request = CreateSecretRequest {
             name: Some(secret),

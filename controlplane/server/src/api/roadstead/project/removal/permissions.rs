@@ -80,10 +80,8 @@ pub(in crate::api) fn authorize_author(
         state,
         &Automation::PreviewExpiry(key.to_owned()),
         &|author| {
-            let (api, project) = (
-                api.for_author(author),
-                document::find::<Project>(state, key)?,
-            );
+            let api = api.for_author(author);
+            let project = document::find::<Project>(state, key)?;
             let Some(((cluster, _), project)) = key.split_once(':').zip(project) else {
                 return Ok(());
             };
