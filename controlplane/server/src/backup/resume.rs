@@ -158,7 +158,7 @@ fn unknown_tasks(state: &ClusterState, agent: &RoleReport) -> Vec<String> {
 
 async fn announce(state: &ClusterState, restore: &Restore, hosts: &Hosts, config: &Config) {
     let Some(remote) = &config.remote else { return };
-    let instances = state.registered_instances();
+    let instances = state.registered_hosts();
     let absent = instances.filter(|host| !hosts.is_attending(Role::Agent, host.id.as_str()));
     let agents = absent.filter_map(|instance| {
         Some(SocketAddr::new(

@@ -96,7 +96,7 @@ impl Hosts {
                 trouble,
             )
         });
-        let agents = state.registered_instances().map(|instance| {
+        let agents = state.registered_hosts().map(|instance| {
             let has_session = leader_term
                 .as_ref()
                 .is_some_and(|leader_term| leader_term.presence.agent(&instance.id).is_some());

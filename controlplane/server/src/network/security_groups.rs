@@ -53,7 +53,7 @@ impl SecurityGroups {
             load_balancers: load_balancers.clone(),
             hosts: BTreeSet::new(),
         };
-        let instances = state.registered_instances();
+        let instances = state.registered_hosts();
         for address in instances.filter_map(|instance| instance.address.parse().ok()) {
             groups.hosts.insert(address);
             groups.join(default_vpc, &[], address);

@@ -55,7 +55,7 @@ pub(super) fn decide(
 ) -> Vec<Command> {
     let at = clock::now();
     let presence = &leader_term.presence;
-    let agents = state.registered_instances().filter_map(|instance| {
+    let agents = state.registered_hosts().filter_map(|instance| {
         let connected = presence.agent_silence(&instance.id) < config.agent_timeout;
         // Only mark an agent connected again if it has a session with this leader.
         let changed = connected != instance.agent_connected

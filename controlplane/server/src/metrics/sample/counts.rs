@@ -45,7 +45,7 @@ pub(super) fn clusters(round: &mut Round<'_>, state: &ClusterState) {
 
     // Visiting every task is only necessary when a host can run those of another cluster.
     let borrowers = state.clusters.len() > 1;
-    for instance in state.registered_instances() {
+    for instance in state.registered_hosts() {
         let [_, instances, tasks] = clusters.entry(&instance.cluster).or_default();
         *instances += 1;
         if !borrowers {

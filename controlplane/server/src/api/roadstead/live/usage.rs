@@ -22,7 +22,7 @@ pub(super) async fn describe(
     let state = api.read().await?;
     let cluster = name::cluster(request.cluster.as_deref());
     state.active_cluster(&cluster).map_err(ApiError::from)?;
-    let instances = state.registered_instances();
+    let instances = state.registered_hosts();
     let runs_own_task = |host: &ContainerInstance| {
         state
             .live_tasks_on(&host.id)

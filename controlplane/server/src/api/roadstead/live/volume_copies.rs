@@ -35,7 +35,7 @@ pub(super) async fn list(
     if volume_hosts.is_empty() {
         state.active_cluster(&cluster)?;
     }
-    let hosts = state.registered_instances().filter(|instance| {
+    let hosts = state.registered_hosts().filter(|instance| {
         state.may_use_hosts(&cluster, &instance.cluster) || volume_hosts.contains(&instance.id)
     });
     let usage = &api.services.metrics.usage;

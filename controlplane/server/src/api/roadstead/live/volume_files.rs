@@ -201,7 +201,7 @@ fn host(
 ) -> Result<ContainerInstanceId, Rejection> {
     let cluster = state.host_cluster(&id.cluster);
     let mut hosts = state
-        .registered_instances()
+        .registered_hosts()
         .filter(|instance| instance.cluster == *cluster)
         .map(|instance| &instance.id);
     if !host_name.is_empty() {

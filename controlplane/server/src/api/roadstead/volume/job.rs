@@ -112,7 +112,7 @@ fn find_host<'a>(
     given: &str,
 ) -> Result<&'a ContainerInstanceId, Rejection> {
     let hosts = || {
-        let registered = state.registered_instances();
+        let registered = state.registered_hosts();
         registered.filter(|host| state.may_use_hosts(cluster, &host.cluster))
     };
     let mut found = Vec::from_iter(
