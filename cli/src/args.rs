@@ -6,6 +6,7 @@
 mod groups;
 #[cfg(test)]
 mod manual;
+mod metrics;
 mod mistake;
 #[cfg(test)]
 mod reference;
@@ -238,6 +239,7 @@ pub(crate) fn parse(line: &[OsString]) -> Cli {
         eprintln!("{}", groups::daily(&tree()));
         std::process::exit(2);
     }
+    let line = &metrics::with_subcommand(line);
     let matches = tree().try_get_matches_from(respell_provisioning(line));
     let read = matches.and_then(|matches| Cli::from_arg_matches(&matches));
     read.unwrap_or_else(|error| mistake::end(error, line))

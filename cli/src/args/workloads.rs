@@ -8,7 +8,7 @@ use clap::FromArgMatches as _;
 
 use roadstead_compose::load::environment_name;
 
-use super::{Cli, tree};
+use super::{Cli, metrics, tree};
 use crate::command::deploy::apply::target::{Selection, preview_label};
 
 const PROJECT: &str = "selected_project";
@@ -76,6 +76,7 @@ pub(super) fn with_selection(command: clap::Command, path: &[&str]) -> clap::Com
 
 /// Returns the selected project and the names in the line, unless the command finds its project by itself.
 pub(crate) fn selected_in(line: &[OsString]) -> Option<(Selection, Vec<String>)> {
+    let line = metrics::with_subcommand(line);
     let matches = tree().try_get_matches_from(line).ok()?;
     let (mut path, mut matches) = (Vec::new(), &matches);
     while let Some((name, inner)) = matches.subcommand() {
@@ -103,12 +104,9 @@ pub(crate) fn selected_in(line: &[OsString]) -> Option<(Selection, Vec<String>)>
 
 /// Parses the line as if it had these other names.
 pub(crate) fn parse_renamed(line: &[OsString], names: &BTreeMap<String, String>) -> Option<Cli> {
-    Cli::from_arg_matches(
-        &renaming(tree(), &[], names)
-            .try_get_matches_from(line)
-            .ok()?,
-    )
-    .ok()
+    let line = metrics::with_subcommand(line);
+    let matches = renaming(tree(), &[], names).try_get_matches_from(line);
+    Cli::from_arg_matches(&matches.ok()?).ok()
 }
 
 fn renaming(
@@ -160,6 +158,7 @@ mod tests {
             "plan update shop-web --desired-count 2",
             "schedule run shop-web",
             "metrics service shop-web",
+            "metrics shop-web --since 6h",
             "volume snapshot shop-web",
             "volume restore shop-web web",
         ] {
