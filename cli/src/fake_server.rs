@@ -1,4 +1,4 @@
-//! A minimal fake control plane for tests, which serves scripted console streams.
+//! A minimal fake control plane for tests, which serves scripted responses and console streams.
 
 use std::convert::Infallible;
 use std::path::Path;
@@ -9,8 +9,10 @@ use roadstead_base::connection::Connection;
 use roadstead_base::context::Context;
 use roadstead_base::output::Format;
 use roadstead_base::runtime;
-use roadstead_client::proto::console::console_rpc::{TaskLogs, WatchService};
-use roadstead_client::proto::console::{LogChunk, ServiceView};
+use roadstead_client::proto::console::console_rpc::{ListVolumes, TaskLogs, WatchService};
+use roadstead_client::proto::console::{ListVolumesResponse, LogChunk, ServiceView};
+use roadstead_client::proto::ecs::DescribeTaskDefinitionResponse;
+use roadstead_client::proto::ecs::ecs_rpc::DescribeTaskDefinition;
 use roadstead_client::proto::rpc::{Messages, RawCodec};
 use tokio::net::UnixListener;
 use tokio_stream::wrappers::UnixListenerStream;
@@ -21,11 +23,13 @@ use tonic::server::Grpc;
 use tonic::{Response, Status};
 use tower::service_fn;
 
-/// The messages to send on each stream. The streams then stay open.
+/// The response to each call, and the messages to send on each stream. The streams then stay open.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Script {
     pub(crate) views: Vec<Result<ServiceView, Status>>,
     pub(crate) log: Vec<Result<LogChunk, Status>>,
+    pub(crate) volumes: ListVolumesResponse,
+    pub(crate) definition: DescribeTaskDefinitionResponse,
 }
 
 /// Dropping the server closes its connections abruptly, as if it were killed.
@@ -87,6 +91,10 @@ async fn answer(
     let responses = match request.uri().path() {
         path if path == WatchService.0.path => WatchService.encode(stays_open(script.views)),
         path if path == TaskLogs.0.path => TaskLogs.encode(stays_open(script.log)),
+        path if path == ListVolumes.0.path => ListVolumes.encode(script.volumes),
+        path if path == DescribeTaskDefinition.0.path => {
+            DescribeTaskDefinition.encode(script.definition)
+        }
         _ => return Ok(Status::unimplemented("not in this script").into_http()),
     };
     let mut response = Some(Response::new(responses));

@@ -136,7 +136,81 @@ impl Project {
 
 #[cfg(test)]
 mod tests {
+    use roadstead_base::runtime;
+    use roadstead_client::proto::{console, ecs};
+
     use super::*;
+    use crate::fake_server::{Script, Server};
+
+    /// Looks a name up in the project `shop`. The cluster has the `existing` volumes, and the service `db` has the `mounted` ones.
+    fn find_volume(typed: &str, existing: &[&str], mounted: &[&str]) -> Option<String> {
+        let mut script = Script::default();
+        for name in existing {
+            script.volumes.volumes.push(console::Volume {
+                name: Some((*name).to_owned()),
+                ..Default::default()
+            });
+        }
+        let definition = script.definition.task_definition.get_or_insert_default();
+        for name in mounted {
+            definition.volumes.push(ecs::Volume {
+                name: Some((*name).to_owned()),
+                ..Default::default()
+            });
+        }
+
+        let directory = tempfile::tempdir().unwrap();
+        let (_server, connection) = Server::start(directory.path(), script);
+        let find = async {
+            let selection = Selection::new(Some("shop".to_owned()), None, None);
+            let project = Project {
+                target: selection.require(&connection).await?,
+                workloads: vec![ProjectWorkload {
+                    name: Some("shop-db".to_owned()),
+                    task_definition: Some("shop-db:1".to_owned()),
+                    ..Default::default()
+                }],
+            };
+            project.volume_name(typed).await
+        };
+        runtime::block_on(Box::pin(find)).unwrap()
+    }
+
+    #[test]
+    fn a_short_name_means_the_volume_with_the_projects_prefix() {
+        let existing = ["shop_data", "shop_my-files", "blog_uploads"];
+        let find = |typed| find_volume(typed, &existing, &[]);
+        assert_eq!(find("data").unwrap(), "shop_data");
+        assert_eq!(find("shop_data").unwrap(), "shop_data");
+        assert_eq!(find("my.files").unwrap(), "shop_my-files");
+        assert_eq!(find("uploads"), None);
+    }
+
+    #[test]
+    fn a_services_name_means_its_only_volume() {
+        let existing = ["shop_data", "shop_logs"];
+        // A bind mount is in the task definition, but is not one of the cluster's volumes.
+        let only = find_volume("db", &existing, &["bind", "shop_data"]);
+        assert_eq!(only.unwrap(), "shop_data");
+        assert_eq!(find_volume("db", &existing, &existing), None);
+        assert_eq!(find_volume("db", &existing, &[]), None);
+    }
+
+    #[test]
+    fn an_exact_name_wins_over_the_prefix_only_if_the_project_mounts_it() {
+        let existing = ["db", "shop_db"];
+        assert_eq!(find_volume("db", &existing, &["db"]).unwrap(), "db");
+        assert_eq!(find_volume("db", &existing, &[]).unwrap(), "shop_db");
+    }
+
+    #[test]
+    fn an_exact_name_wins_over_a_services_only_volume() {
+        // Without a result, the command uses the name as it was typed.
+        assert_eq!(
+            find_volume("db", &["db", "shop_data"], &["shop_data"]),
+            None
+        );
+    }
 
     #[test]
     fn a_short_name_means_the_projects_service_first() {
