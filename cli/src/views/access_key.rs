@@ -1,6 +1,6 @@
 //! Text output for access keys.
 
-use roadstead_base::output::grid::{fields, grid, text};
+use roadstead_base::output::grid::{Columns, fields, text};
 use roadstead_client::proto::iam::{AccessKey, AccessKeyMetadata};
 
 /// Renders a new key with its secret, which is shown only once.
@@ -14,12 +14,9 @@ pub(crate) fn created(key: &AccessKey) -> String {
 
 /// Returns one row for each access key.
 pub(crate) fn keys(keys: &[AccessKeyMetadata]) -> String {
-    let rows = keys.iter().map(|key| {
-        [
-            text(key.access_key_id.as_ref()),
-            text(key.user_name.as_ref()),
-            text(key.create_date.as_ref()),
-        ]
-    });
-    grid(["ACCESS KEY", "USER", "CREATED"], rows)
+    Columns::new(keys)
+        .column("ACCESS KEY", |key| text(key.access_key_id.as_ref()))
+        .column("USER", |key| text(key.user_name.as_ref()))
+        .column("CREATED", |key| text(key.create_date.as_ref()))
+        .render()
 }

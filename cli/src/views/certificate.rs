@@ -1,34 +1,23 @@
 //! Text output for certificates.
 
-use roadstead_base::output::grid::{fields, grid, joined, text, time};
+use roadstead_base::output::grid::{Columns, fields, joined, text, time, yes_no};
 use roadstead_client::proto::acm::{CertificateDetail, CertificateSummary};
 
 /// Returns one row for each certificate.
 pub(crate) fn list(certificates: &[CertificateSummary]) -> String {
-    let rows = certificates.iter().map(|certificate| {
-        let in_use = if certificate.in_use == Some(true) {
-            "yes"
-        } else {
-            "no"
-        };
-        let fails = certificate
-            .order
-            .as_ref()
-            .is_some_and(|order| order.failure.is_some());
-        let warning = if fails { " (order fails)" } else { "" };
-        [
-            text(certificate.domain_name.as_ref()),
-            joined(&certificate.subject_alternative_name_summaries),
-            text(certificate.status.as_ref()) + warning,
-            time(certificate.not_after),
-            in_use.to_owned(),
-            text(certificate.certificate_arn.as_ref()),
-        ]
-    });
-    grid(
-        ["DOMAIN", "NAMES", "STATUS", "VALID UNTIL", "IN USE", "ARN"],
-        rows,
-    )
+    Columns::new(certificates)
+        .column("DOMAIN", |summary| text(summary.domain_name.as_ref()))
+        .column("NAMES", |summary| {
+            joined(&summary.subject_alternative_name_summaries)
+        })
+        .column("STATUS", |summary| {
+            let fails = summary.order.iter().any(|order| order.failure.is_some());
+            text(summary.status.as_ref()) + if fails { " (order fails)" } else { "" }
+        })
+        .column("VALID UNTIL", |summary| time(summary.not_after))
+        .column("IN USE", |summary| yes_no(summary.in_use()))
+        .column("ARN", |summary| text(summary.certificate_arn.as_ref()))
+        .render()
 }
 
 /// Renders a certificate's details.

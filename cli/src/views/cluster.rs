@@ -1,33 +1,22 @@
 //! Text output for clusters.
 
-use roadstead_base::output::grid::{grid, number, text};
+use roadstead_base::output::grid::{Columns, number, text};
 use roadstead_client::proto::ecs::Cluster;
 
 use super::placement::capacity;
 
 /// Returns one row for each cluster.
 pub(crate) fn clusters(clusters: &[Cluster]) -> String {
-    let rows = clusters.iter().map(|cluster| {
-        [
-            text(cluster.cluster_name.as_ref()),
-            text(cluster.status.as_ref()),
-            number(cluster.registered_container_instances_count),
-            number(cluster.active_services_count),
-            number(cluster.running_tasks_count),
-            number(cluster.pending_tasks_count),
-        ]
-    });
-    grid(
-        [
-            "NAME",
-            "STATUS",
-            "INSTANCES",
-            "SERVICES",
-            "RUNNING",
-            "PENDING",
-        ],
-        rows,
-    )
+    Columns::new(clusters)
+        .column("NAME", |cluster| text(cluster.cluster_name.as_ref()))
+        .column("STATUS", |cluster| text(cluster.status.as_ref()))
+        .column("INSTANCES", |cluster| {
+            number(cluster.registered_container_instances_count)
+        })
+        .column("SERVICES", |cluster| number(cluster.active_services_count))
+        .column("RUNNING", |cluster| number(cluster.running_tasks_count))
+        .column("PENDING", |cluster| number(cluster.pending_tasks_count))
+        .render()
 }
 
 /// Renders the cluster table, followed by borrowed hosts and default strategies.

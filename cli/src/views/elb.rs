@@ -1,6 +1,6 @@
 //! Text output for load balancers, listeners, rules and target groups.
 
-use roadstead_base::output::grid::{grid, joined, number, text, time};
+use roadstead_base::output::grid::{Columns, grid, joined, number, text, time, yes_no};
 use roadstead_client::proto::elb::{
     Action, Certificate, Listener, LoadBalancer, RedirectActionConfig, Rule, RuleCondition,
     TargetGroup, TargetHealthDescription,
@@ -29,28 +29,18 @@ pub(crate) fn load_balancers(load_balancers: &[LoadBalancer]) -> String {
 
 /// Returns one row for each listener.
 pub(crate) fn listeners(listeners: &[Listener]) -> String {
-    let rows = listeners.iter().map(|listener| {
-        let load_balancer = listener.load_balancer_arn.as_deref().unwrap_or("-");
-        [
-            load_balancer_name(load_balancer).to_owned(),
-            number(listener.port),
-            text(listener.protocol.as_ref()),
-            actions(&listener.default_actions),
-            limits(listener),
-            text(listener.listener_arn.as_ref()),
-        ]
-    });
-    grid(
-        [
-            "LOAD BALANCER",
-            "PORT",
-            "PROTOCOL",
-            "DEFAULT ACTIONS",
-            "LIMITS",
-            "ARN",
-        ],
-        rows,
-    )
+    Columns::new(listeners)
+        .column("LOAD BALANCER", |listener| {
+            load_balancer_name(&text(listener.load_balancer_arn.as_ref())).to_owned()
+        })
+        .column("PORT", |listener| number(listener.port))
+        .column("PROTOCOL", |listener| text(listener.protocol.as_ref()))
+        .column("DEFAULT ACTIONS", |listener| {
+            actions(&listener.default_actions)
+        })
+        .column("LIMITS", limits)
+        .column("ARN", |listener| text(listener.listener_arn.as_ref()))
+        .render()
 }
 
 /// `50/s burst 100, only 10.0.0.0/8, not 192.0.2.66/32`, or nothing.
@@ -82,18 +72,10 @@ fn limits(listener: &Listener) -> String {
 
 /// Returns one row for each certificate of a listener.
 pub(crate) fn certificates(certificates: &[Certificate]) -> String {
-    let rows = certificates.iter().map(|certificate| {
-        let default = if certificate.is_default == Some(true) {
-            "yes"
-        } else {
-            "no"
-        };
-        [
-            default.to_owned(),
-            text(certificate.certificate_arn.as_ref()),
-        ]
-    });
-    grid(["DEFAULT", "ARN"], rows)
+    Columns::new(certificates)
+        .column("DEFAULT", |entry| yes_no(entry.is_default()))
+        .column("ARN", |entry| text(entry.certificate_arn.as_ref()))
+        .render()
 }
 
 /// Returns one row for each rule, in the order in which they are tried.
@@ -116,52 +98,42 @@ pub(crate) fn rules(rules: &[Rule]) -> String {
 
 /// Returns one row for each target group.
 pub(crate) fn target_groups(target_groups: &[TargetGroup]) -> String {
-    let rows = target_groups.iter().map(|group| {
-        let matcher = group.matcher.as_ref();
-        [
-            text(group.target_group_name.as_ref()),
-            text(group.protocol.as_ref()),
-            text(group.protocol_version.as_ref()),
-            text(group.health_check_protocol.as_ref()),
-            text(group.health_check_path.as_ref()),
-            seconds(group.health_check_interval_seconds),
-            seconds(group.health_check_timeout_seconds),
+    Columns::new(target_groups)
+        .column("NAME", |group| text(group.target_group_name.as_ref()))
+        .column("PROTOCOL", |group| text(group.protocol.as_ref()))
+        .column("VERSION", |group| text(group.protocol_version.as_ref()))
+        .column("CHECK", |group| text(group.health_check_protocol.as_ref()))
+        .column("PATH", |group| text(group.health_check_path.as_ref()))
+        .column("INTERVAL", |group| {
+            seconds(group.health_check_interval_seconds)
+        })
+        .column("TIMEOUT", |group| {
+            seconds(group.health_check_timeout_seconds)
+        })
+        .column("THRESHOLDS", |group| {
             format!(
                 "{}/{}",
                 number(group.healthy_threshold_count),
                 number(group.unhealthy_threshold_count)
-            ),
+            )
+        })
+        .column("MATCHER", |group| {
+            let matcher = group.matcher.as_ref();
             text(
                 matcher
                     .and_then(|matcher| matcher.http_code.as_ref().or(matcher.grpc_code.as_ref())),
-            ),
-            attribute(group, "load_balancing.algorithm.type"),
-            stickiness(group),
-            capacity(group),
-            format!(
-                "{}s",
-                attribute(group, "deregistration_delay.timeout_seconds")
-            ),
-            text(group.target_group_arn.as_ref()),
-        ]
-    });
-    let headings = [
-        "NAME",
-        "PROTOCOL",
-        "VERSION",
-        "CHECK",
-        "PATH",
-        "INTERVAL",
-        "TIMEOUT",
-        "THRESHOLDS",
-        "MATCHER",
-        "ALGORITHM",
-        "STICKY",
-        "CAPACITY",
-        "DELAY",
-        "ARN",
-    ];
-    grid(headings, rows)
+            )
+        })
+        .column("ALGORITHM", |group| {
+            attribute(group, "load_balancing.algorithm.type")
+        })
+        .column("STICKY", stickiness)
+        .column("CAPACITY", capacity)
+        .column("DELAY", |group| {
+            attribute(group, "deregistration_delay.timeout_seconds") + "s"
+        })
+        .column("ARN", |group| text(group.target_group_arn.as_ref()))
+        .render()
 }
 
 fn attribute(group: &TargetGroup, key: &str) -> String {
@@ -198,27 +170,16 @@ fn capacity(group: &TargetGroup) -> String {
 
 /// Returns one row for each target of a group.
 pub(crate) fn target_health(targets: &[TargetHealthDescription]) -> String {
-    let rows = targets.iter().map(|description| {
-        let target = description.target.as_ref();
-        let health = description.target_health.as_ref();
-        [
-            text(target.and_then(|target| target.id.as_ref())),
-            number(target.and_then(|target| target.port)),
-            text(health.and_then(|health| health.state.as_ref())),
-            text(health.and_then(|health| health.reason.as_ref())),
-            text(health.and_then(|health| health.description.as_ref())),
-            joined(&description.last_probes),
-        ]
-    });
-    let headings = [
-        "TARGET",
-        "PORT",
-        "STATE",
-        "REASON",
-        "DESCRIPTION",
-        "LAST PROBES",
-    ];
-    grid(headings, rows)
+    let target = |row: &TargetHealthDescription| row.target.clone().unwrap_or_default();
+    let health = |row: &TargetHealthDescription| row.target_health.clone().unwrap_or_default();
+    Columns::new(targets)
+        .column("TARGET", |row| text(target(row).id.as_ref()))
+        .column("PORT", |row| number(target(row).port))
+        .column("STATE", |row| text(health(row).state.as_ref()))
+        .column("REASON", |row| text(health(row).reason.as_ref()))
+        .column("DESCRIPTION", |row| text(health(row).description.as_ref()))
+        .column("LAST PROBES", |row| joined(&row.last_probes))
+        .render()
 }
 
 fn condition(condition: &RuleCondition) -> String {

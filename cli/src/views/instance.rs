@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use roadstead_base::output::grid::{fields, grid, number, short, text, time};
+use roadstead_base::output::grid::{Columns, fields, grid, number, short, text, time, yes_no};
 use roadstead_client::proto::ecs::{ContainerInstance, Resource};
 
 /// Returns one row for each container instance. `addresses` is keyed by instance ID.
@@ -10,35 +10,26 @@ pub(crate) fn instances(
     instances: &[ContainerInstance],
     addresses: &BTreeMap<String, String>,
 ) -> String {
-    let rows = instances.iter().map(|instance| {
-        let id = short(instance.container_instance_arn.as_ref());
-        let address = text(addresses.get(&id));
-        [
-            id,
-            text(instance.status.as_ref()),
-            connected(instance),
-            number(instance.running_tasks_count),
-            number(instance.pending_tasks_count),
-            amount(&instance.remaining_resources, "CPU"),
-            amount(&instance.remaining_resources, "MEMORY"),
-            text(instance.ec2_instance_id.as_ref()),
-            address,
-        ]
-    });
-    grid(
-        [
-            "INSTANCE",
-            "STATUS",
-            "CONNECTED",
-            "RUNNING",
-            "PENDING",
-            "CPU FREE",
-            "MEMORY FREE",
-            "HOST",
-            "ADDRESS",
-        ],
-        rows,
-    )
+    Columns::new(instances)
+        .column("INSTANCE", |instance| {
+            short(instance.container_instance_arn.as_ref())
+        })
+        .column("STATUS", |instance| text(instance.status.as_ref()))
+        .column("CONNECTED", |instance| yes_no(instance.agent_connected()))
+        .column("RUNNING", |instance| number(instance.running_tasks_count))
+        .column("PENDING", |instance| number(instance.pending_tasks_count))
+        .column("CPU FREE", |instance| {
+            amount(&instance.remaining_resources, "CPU")
+        })
+        .column("MEMORY FREE", |instance| {
+            amount(&instance.remaining_resources, "MEMORY")
+        })
+        .column("HOST", |instance| text(instance.ec2_instance_id.as_ref()))
+        .column("ADDRESS", |instance| {
+            let id = short(instance.container_instance_arn.as_ref());
+            text(addresses.get(&id))
+        })
+        .render()
 }
 
 /// Returns one container instance with its resources and attributes.
@@ -53,7 +44,7 @@ pub(crate) fn instance(instance: &ContainerInstance) -> String {
             ("Instance", short(instance.container_instance_arn.as_ref())),
             ("Host", text(instance.ec2_instance_id.as_ref())),
             ("Status", text(instance.status.as_ref())),
-            ("Agent connected", connected(instance)),
+            ("Agent connected", yes_no(instance.agent_connected())),
             (
                 "Agent version",
                 text(version.and_then(|version| version.agent_version.as_ref())),
@@ -72,19 +63,11 @@ pub(crate) fn instance(instance: &ContainerInstance) -> String {
     });
     // As in ECS, the "remaining" value for ports lists the ports in use.
     let resources = grid(["RESOURCE", "REGISTERED", "REMAINING"], rows);
-    let rows = instance.attributes.iter().map(|attribute| {
-        [
-            text(attribute.name.as_ref()),
-            text(attribute.value.as_ref()),
-        ]
-    });
-    let attributes = grid(["ATTRIBUTE", "VALUE"], rows);
+    let attributes = Columns::new(&instance.attributes)
+        .column("ATTRIBUTE", |attribute| text(attribute.name.as_ref()))
+        .column("VALUE", |attribute| text(attribute.value.as_ref()))
+        .render();
     format!("{head}\n\n{resources}\n\n{attributes}")
-}
-
-fn connected(instance: &ContainerInstance) -> String {
-    let connected = instance.agent_connected.unwrap_or(false);
-    (if connected { "yes" } else { "no" }).to_owned()
 }
 
 fn amount(resources: &[Resource], name: &str) -> String {

@@ -1,34 +1,21 @@
 //! Text output for log groups.
 
-use roadstead_base::output::grid::{grid, number, size, text, time};
+use roadstead_base::output::grid::{Columns, number, size, text, time};
 use roadstead_client::proto::console::{LogArchive, LogGroup};
 
 /// Returns one row for each group.
 pub(crate) fn log_groups(groups: &[LogGroup]) -> String {
-    let rows = groups.iter().map(|group| {
-        let kept = retention(group.retention_in_days);
-        [
-            text(group.log_group_name.as_ref()),
-            kept,
-            number(group.stored_bytes.map(size)),
-            number(group.archived_bytes.filter(|bytes| *bytes > 0).map(size)),
-            time(group.oldest_line_at),
-            number(group.dropped_lines),
-            number(group.evicted_lines),
-        ]
-    });
-    grid(
-        [
-            "LOG GROUP",
-            "KEPT",
-            "ON DISK",
-            "ARCHIVED",
-            "OLDEST LINE",
-            "DROPPED",
-            "EVICTED",
-        ],
-        rows,
-    )
+    Columns::new(groups)
+        .column("LOG GROUP", |group| text(group.log_group_name.as_ref()))
+        .column("KEPT", |group| retention(group.retention_in_days))
+        .column("ON DISK", |group| number(group.stored_bytes.map(size)))
+        .column("ARCHIVED", |group| {
+            number(group.archived_bytes.filter(|bytes| *bytes > 0).map(size))
+        })
+        .column("OLDEST LINE", |group| time(group.oldest_line_at))
+        .column("DROPPED", |group| number(group.dropped_lines))
+        .column("EVICTED", |group| number(group.evicted_lines))
+        .render()
 }
 
 pub(crate) fn archive(archive: &LogArchive) -> String {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use roadstead_base::output::grid::{fields, grid, joined, number, text};
+use roadstead_base::output::grid::{Columns, fields, joined, number, text};
 use roadstead_client::proto::console::{DescribeNetworkResponse, NetworkLink};
 
 pub(crate) fn describe(network: &DescribeNetworkResponse) -> String {
@@ -14,19 +14,13 @@ pub(crate) fn describe(network: &DescribeNetworkResponse) -> String {
         ("WireGuard port", number(settings.wireguard_port)),
         ("Checksum offload", number(settings.checksum_offload)),
     ]);
-    let rows = network.hosts.iter().map(|host| {
-        let [name, address, subnet, resolver] =
-            [&host.host_name, &host.address, &host.subnet, &host.resolver]
-                .map(|field| text(field.as_ref()));
-        [
-            name,
-            address,
-            subnet,
-            resolver,
-            links(&host.links, host.unprobed_links),
-        ]
-    });
-    let hosts = grid(["HOST", "ADDRESS", "SUBNET", "RESOLVER", "LINKS"], rows);
+    let hosts = Columns::new(&network.hosts)
+        .column("HOST", |host| text(host.host_name.as_ref()))
+        .column("ADDRESS", |host| text(host.address.as_ref()))
+        .column("SUBNET", |host| text(host.subnet.as_ref()))
+        .column("RESOLVER", |host| text(host.resolver.as_ref()))
+        .column("LINKS", |host| links(&host.links, host.unprobed_links))
+        .render();
     format!("{settings}\n\n{hosts}{}", problems(&network.problems))
 }
 

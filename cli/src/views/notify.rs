@@ -1,6 +1,6 @@
 //! Channels, silences and incidents, for people.
 
-use roadstead_base::output::grid::{grid, text, time};
+use roadstead_base::output::grid::{Columns, grid, text, time};
 use roadstead_client::proto::console::{
     DescribeNotificationsResponse, Incident, NotificationChannel, PutChannelResponse,
 };
@@ -57,14 +57,11 @@ pub(crate) fn overview(response: &DescribeNotificationsResponse) -> String {
         );
     }
     if !response.silences.is_empty() {
-        let rows = response.silences.iter().map(|silence| {
-            [
-                silence.name().to_owned(),
-                time(silence.until),
-                text(silence.reason.as_ref()),
-            ]
-        });
-        sections.push(grid(["SILENCED", "UNTIL", "REASON"], rows));
+        let silences = Columns::new(&response.silences)
+            .column("SILENCED", |silence| silence.name().to_owned())
+            .column("UNTIL", |silence| time(silence.until))
+            .column("REASON", |silence| text(silence.reason.as_ref()));
+        sections.push(silences.render());
     }
     if !response.incidents.is_empty() {
         sections.push(grid(

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use roadstead_base::output::grid::{grid, number, short, text};
+use roadstead_base::output::grid::{Columns, grid, number, short, text, yes_no};
 use roadstead_client::proto::ecs::{
     CapacityProviderStrategyItem, DaemonDetail, DaemonRevision, DaemonRevisionDetail, PlanResponse,
     PlannedMove, Service,
@@ -53,49 +53,35 @@ pub(crate) fn capacity(strategy: &[CapacityProviderStrategyItem]) -> String {
 
 /// Returns one row for each daemon, with its newest revision.
 pub(crate) fn daemons(daemons: &[(DaemonDetail, DaemonRevision)]) -> String {
-    let rows = daemons.iter().map(|(daemon, revision)| {
-        let sum = |count: fn(&DaemonRevisionDetail) -> i32| {
-            daemon
-                .current_revisions
-                .iter()
-                .map(count)
-                .sum::<i32>()
-                .to_string()
-        };
-        let providers = daemon
-            .current_revisions
-            .iter()
-            .take(1)
-            .flat_map(|revision| &revision.capacity_providers);
-        let providers: Vec<_> = providers
-            .map(|provider| short(provider.arn.as_ref()))
-            .collect();
-        [
-            short(daemon.daemon_arn.as_ref()),
-            text(daemon.status.as_ref()),
-            short(revision.daemon_task_definition_arn.as_ref()),
-            if revision.critical() { "yes" } else { "no" }.to_owned(),
-            if providers.is_empty() {
-                "all".to_owned()
-            } else {
-                providers.join(", ")
-            },
-            sum(DaemonRevisionDetail::total_running_count),
-            sum(DaemonRevisionDetail::total_without_daemon_count),
-        ]
-    });
-    grid(
-        [
-            "NAME",
-            "STATUS",
-            "TASK DEFINITION",
-            "CRITICAL",
-            "HOSTS",
-            "RUNNING",
-            "MISSING",
-        ],
-        rows,
-    )
+    let sum = |daemon: &DaemonDetail, count: fn(&DaemonRevisionDetail) -> i32| {
+        let counts = daemon.current_revisions.iter().map(count);
+        counts.sum::<i32>().to_string()
+    };
+    Columns::new(daemons)
+        .column("NAME", |(daemon, _)| short(daemon.daemon_arn.as_ref()))
+        .column("STATUS", |(daemon, _)| text(daemon.status.as_ref()))
+        .column("TASK DEFINITION", |(_, revision)| {
+            short(revision.daemon_task_definition_arn.as_ref())
+        })
+        .column("CRITICAL", |(_, revision)| yes_no(revision.critical()))
+        .column("HOSTS", |(daemon, _)| daemon_hosts(daemon))
+        .column("RUNNING", |(daemon, _)| {
+            sum(daemon, DaemonRevisionDetail::total_running_count)
+        })
+        .column("MISSING", |(daemon, _)| {
+            sum(daemon, DaemonRevisionDetail::total_without_daemon_count)
+        })
+        .render()
+}
+
+fn daemon_hosts(daemon: &DaemonDetail) -> String {
+    let newest = daemon.current_revisions.iter().take(1);
+    let providers = newest.flat_map(|revision| &revision.capacity_providers);
+    let names = Vec::from_iter(providers.map(|provider| short(provider.arn.as_ref())));
+    if names.is_empty() {
+        return "all".to_owned();
+    }
+    names.join(", ")
 }
 
 /// Formats a plan's moves and their effect on each service.
@@ -108,27 +94,14 @@ pub(crate) fn plan(plan: &PlanResponse) -> String {
         ));
     }
     if !plan.services.is_empty() {
-        let rows = plan.services.iter().map(|outcome| {
-            [
-                text(outcome.service.as_ref()),
-                number(outcome.desired_count),
-                number(outcome.running_before),
-                number(outcome.fewest_running),
-                number(outcome.most_running),
-                number(outcome.running_after),
-            ]
-        });
-        parts.push(grid(
-            [
-                "SERVICE",
-                "DESIRED",
-                "RUNNING NOW",
-                "FEWEST",
-                "MOST",
-                "AT THE END",
-            ],
-            rows,
-        ));
+        let services = Columns::new(&plan.services)
+            .column("SERVICE", |outcome| text(outcome.service.as_ref()))
+            .column("DESIRED", |outcome| number(outcome.desired_count))
+            .column("RUNNING NOW", |outcome| number(outcome.running_before))
+            .column("FEWEST", |outcome| number(outcome.fewest_running))
+            .column("MOST", |outcome| number(outcome.most_running))
+            .column("AT THE END", |outcome| number(outcome.running_after));
+        parts.push(services.render());
     }
     let down = plan.services.iter().filter(|outcome| {
         outcome.fewest_running() == 0 && outcome.running_before() > 0 && outcome.running_after() > 0

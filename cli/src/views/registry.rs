@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use roadstead_base::output::grid::{fields, grid, joined, number, short_digest, size, text, time};
+use roadstead_base::output::grid::{
+    Columns, fields, grid, joined, number, short_digest, size, text, time, yes_no,
+};
 use roadstead_base::output::terminal::plain;
 use roadstead_client::proto::console::{
     AdvisorySet, ListImagesResponse, RegistryDescription, RepositoryDescription, ScanImageResponse,
@@ -65,94 +67,65 @@ pub(crate) fn problems(problems: &[String]) -> String {
 }
 
 pub(crate) fn advisories(sets: &[AdvisorySet]) -> String {
-    grid(
-        ["RELEASE", "ADVISORIES", "IMPORTED"],
-        sets.iter().map(|set| {
-            [
-                set.release().to_owned(),
-                number(set.count),
-                time(set.imported_at),
-            ]
-        }),
-    )
+    Columns::new(sets)
+        .column("RELEASE", |set| set.release().to_owned())
+        .column("ADVISORIES", |set| number(set.count))
+        .column("IMPORTED", |set| time(set.imported_at))
+        .render()
 }
 
 pub(crate) fn repositories(repositories: &[RepositoryDescription]) -> String {
-    let yes = |is: bool| if is { "yes" } else { "no" }.to_owned();
-    let rows = repositories.iter().map(|repository| {
-        let except = if repository.exclusions.is_empty() {
-            String::new()
-        } else {
-            format!(" except {}", joined(&repository.exclusions))
-        };
-        let tags = repository
-            .image_tag_mutability()
-            .trim_end_matches("_WITH_EXCLUSION")
-            .to_ascii_lowercase()
-            + &except;
-        [
-            text(repository.name.as_ref()),
-            number(repository.images),
-            size(repository.bytes()),
-            tags,
-            yes(repository.scan_on_push()),
-            yes(repository.lifecycle_policy.is_some()),
-            yes(repository.signing_keys.is_some()),
-        ]
-    });
-    grid(
-        [
-            "REPOSITORY",
-            "IMAGES",
-            "SIZE",
-            "TAGS",
-            "SCAN ON PUSH",
-            "LIFECYCLE",
-            "SIGNED ONLY",
-        ],
-        rows,
-    )
+    Columns::new(repositories)
+        .column("REPOSITORY", |repository| text(repository.name.as_ref()))
+        .column("IMAGES", |repository| number(repository.images))
+        .column("SIZE", |repository| size(repository.bytes()))
+        .column("TAGS", |repository| {
+            let except = if repository.exclusions.is_empty() {
+                String::new()
+            } else {
+                format!(" except {}", joined(&repository.exclusions))
+            };
+            repository
+                .image_tag_mutability()
+                .trim_end_matches("_WITH_EXCLUSION")
+                .to_ascii_lowercase()
+                + &except
+        })
+        .column("SCAN ON PUSH", |repository| {
+            yes_no(repository.scan_on_push())
+        })
+        .column("LIFECYCLE", |repository| {
+            yes_no(repository.lifecycle_policy.is_some())
+        })
+        .column("SIGNED ONLY", |repository| {
+            yes_no(repository.signing_keys.is_some())
+        })
+        .render()
 }
 
 pub(crate) fn images(listed: &ListImagesResponse) -> String {
-    let rows = listed.images.iter().map(|image| {
-        [
-            joined(&image.tags),
-            short_digest(image.digest()),
-            size(image.bytes()),
-            time(image.pushed_at),
-            text(image.scan.as_ref()),
-            text(image.used_by.as_ref()),
-        ]
-    });
-    grid(
-        ["TAGS", "DIGEST", "SIZE", "PUSHED", "SCAN", "USED BY"],
-        rows,
-    )
+    Columns::new(&listed.images)
+        .column("TAGS", |image| joined(&image.tags))
+        .column("DIGEST", |image| short_digest(image.digest()))
+        .column("SIZE", |image| size(image.bytes()))
+        .column("PUSHED", |image| time(image.pushed_at))
+        .column("SCAN", |image| text(image.scan.as_ref()))
+        .column("USED BY", |image| text(image.used_by.as_ref()))
+        .render()
 }
 
 pub(crate) fn scans(response: &ScanImageResponse) -> String {
     let mut parts = Vec::new();
     for scan in &response.scans {
-        let rows = scan.findings.iter().map(|finding| {
-            [
-                &finding.severity,
-                &finding.name,
-                &finding.package,
-                &finding.version,
-                &finding.fixed_in,
-                &finding.summary,
-            ]
-            .map(|cell| format!("{:.70}", text(cell.as_ref())))
-        });
-        parts.extend((!scan.findings.is_empty()).then(|| {
-            grid(
-                [
-                    "SEVERITY", "NAME", "PACKAGE", "VERSION", "FIXED IN", "SUMMARY",
-                ],
-                rows,
-            )
-        }));
+        let cell = |field: Option<&String>| format!("{:.70}", text(field));
+        let findings = Columns::new(&scan.findings)
+            .column("SEVERITY", |finding| cell(finding.severity.as_ref()))
+            .column("NAME", |finding| cell(finding.name.as_ref()))
+            .column("PACKAGE", |finding| cell(finding.package.as_ref()))
+            .column("VERSION", |finding| cell(finding.version.as_ref()))
+            .column("FIXED IN", |finding| cell(finding.fixed_in.as_ref()))
+            .column("SUMMARY", |finding| cell(finding.summary.as_ref()));
+        parts.extend((!scan.findings.is_empty()).then(|| findings.render()));
         parts.push(plain(&format!(
             "{}: {}",
             scan.platform

@@ -1,30 +1,20 @@
 //! Text output for task schedules.
 
-use roadstead_base::output::grid::{ABSENT, fields, grid, joined, short, time};
+use roadstead_base::output::grid::{ABSENT, Columns, fields, grid, joined, short, time};
 use roadstead_client::proto::console::Schedule;
 
 /// Returns one row for each schedule.
 pub(crate) fn schedules(schedules: &[Schedule]) -> String {
-    let rows = schedules.iter().map(|schedule| {
-        let last = schedule.runs.first().map_or(ABSENT, |run| run.outcome());
-        [
-            schedule.name().to_owned(),
-            when(schedule),
-            definition(schedule),
-            next(schedule),
-            last.to_owned(),
-        ]
-    });
-    grid(
-        [
-            "SCHEDULE",
-            "WHEN",
-            "TASK DEFINITION",
-            "NEXT RUN",
-            "LAST RUN",
-        ],
-        rows,
-    )
+    Columns::new(schedules)
+        .column("SCHEDULE", |schedule| schedule.name().to_owned())
+        .column("WHEN", when)
+        .column("TASK DEFINITION", definition)
+        .column("NEXT RUN", next)
+        .column("LAST RUN", |schedule| {
+            let last = schedule.runs.first();
+            last.map_or(ABSENT, |run| run.outcome()).to_owned()
+        })
+        .render()
 }
 
 /// Returns a schedule with its runs.

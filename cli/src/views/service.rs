@@ -1,6 +1,6 @@
 //! Text output for services, deployments and service events.
 
-use roadstead_base::output::grid::{fields, grid, joined, number, short, text, time};
+use roadstead_base::output::grid::{Columns, fields, grid, joined, number, short, text, time};
 use roadstead_client::proto::ecs::{DeploymentConfiguration, Service, ServiceEvent};
 use roadstead_core::state::document::stack;
 use roadstead_core::wording;
@@ -13,29 +13,19 @@ const MAX_EVENTS_SHOWN: usize = 10;
 
 /// Returns one row for each service.
 pub(crate) fn services(services: &[Service]) -> String {
-    let rows = services.iter().map(|service| {
-        [
-            text(service.service_name.as_ref()),
-            text(service.status.as_ref()),
-            short(service.task_definition.as_ref()),
-            number(service.desired_count),
-            running(service),
-            number(service.pending_count),
-            number(Some(service.deployments.len())),
-        ]
-    });
-    grid(
-        [
-            "NAME",
-            "STATUS",
-            "TASK DEFINITION",
-            "DESIRED",
-            "RUNNING",
-            "PENDING",
-            "DEPLOYMENTS",
-        ],
-        rows,
-    )
+    Columns::new(services)
+        .column("NAME", |service| text(service.service_name.as_ref()))
+        .column("STATUS", |service| text(service.status.as_ref()))
+        .column("TASK DEFINITION", |service| {
+            short(service.task_definition.as_ref())
+        })
+        .column("DESIRED", |service| number(service.desired_count))
+        .column("RUNNING", running)
+        .column("PENDING", |service| number(service.pending_count))
+        .column("DEPLOYMENTS", |service| {
+            number(Some(service.deployments.len()))
+        })
+        .render()
 }
 
 /// Returns one service with its deployments and its newest events.
@@ -147,29 +137,20 @@ fn load_balancers(service: &Service) -> Vec<String> {
 }
 
 fn deployments(service: &Service) -> String {
-    let rows = service.deployments.iter().map(|deployment| {
-        [
-            text(deployment.id.as_ref()),
-            text(deployment.status.as_ref()),
-            short(deployment.task_definition.as_ref()),
-            number(deployment.desired_count),
-            number(deployment.running_count),
-            number(deployment.pending_count),
-            number(deployment.failed_tasks),
-            text(deployment.rollout_state.as_ref()),
-        ]
-    });
-    let headings = [
-        "DEPLOYMENT",
-        "STATUS",
-        "TASK DEFINITION",
-        "DESIRED",
-        "RUNNING",
-        "PENDING",
-        "FAILED",
-        "ROLLOUT",
-    ];
-    grid(headings, rows)
+    Columns::new(&service.deployments)
+        .column("DEPLOYMENT", |deployment| text(deployment.id.as_ref()))
+        .column("STATUS", |deployment| text(deployment.status.as_ref()))
+        .column("TASK DEFINITION", |deployment| {
+            short(deployment.task_definition.as_ref())
+        })
+        .column("DESIRED", |deployment| number(deployment.desired_count))
+        .column("RUNNING", |deployment| number(deployment.running_count))
+        .column("PENDING", |deployment| number(deployment.pending_count))
+        .column("FAILED", |deployment| number(deployment.failed_tasks))
+        .column("ROLLOUT", |deployment| {
+            text(deployment.rollout_state.as_ref())
+        })
+        .render()
 }
 
 /// Returns one row for each event, in the order given.

@@ -1,8 +1,6 @@
 //! Text output for tasks and their containers.
 
-use roadstead_base::output::grid::{
-    ABSENT, fields, grid, joined, number, short, table, text, time,
-};
+use roadstead_base::output::grid::{ABSENT, Columns, fields, joined, number, short, text, time};
 use roadstead_client::proto::ecs::{Container, Task};
 use roadstead_core::state::task::Task as StoredTask;
 use roadstead_core::wording;
@@ -21,26 +19,16 @@ pub(crate) fn is_primary(task: &Task) -> bool {
 }
 
 /// Formats one row for each task. Appends a column of replica names if any task has one.
-fn task_grid<const COLUMNS: usize>(
-    tasks: &[Task],
-    headings: [&str; COLUMNS],
-    rows: impl Iterator<Item = [String; COLUMNS]>,
-) -> String {
-    if tasks
-        .iter()
-        .all(|task| replica_name(task).is_none() && !is_primary(task))
-    {
-        return grid(headings, rows);
+fn with_replicas(tasks: &[Task], columns: Columns<'_, Task>) -> String {
+    let is_replica = |task: &Task| replica_name(task).is_some() || is_primary(task);
+    if !tasks.iter().any(is_replica) {
+        return columns.render();
     }
-    let mut headings = Vec::from(headings);
-    headings.push("REPLICA");
-    let rows = rows.zip(tasks).map(|(row, task)| {
-        let mut row = Vec::from(row);
+    let replica = |task: &Task| {
         let role = if is_primary(task) { " (primary)" } else { "" };
-        row.push(format!("{}{role}", replica_name(task).unwrap_or(ABSENT)));
-        row
-    });
-    table(&headings, rows)
+        format!("{}{role}", replica_name(task).unwrap_or(ABSENT))
+    };
+    columns.column("REPLICA", replica).render()
 }
 
 /// Includes the checks of load balancers and ports, which `healthStatus` leaves out.
@@ -64,66 +52,44 @@ fn last_status(task: &Task) -> String {
 
 /// Returns one row for each task.
 pub(crate) fn tasks(tasks: &[Task]) -> String {
-    let rows = tasks.iter().map(|task| {
-        [
-            short(task.task_arn.as_ref()),
-            short(task.task_definition_arn.as_ref()),
-            last_status(task),
-            text(task.desired_status.as_ref()),
-            health(task),
-            text(task.group.as_ref()),
-            short(task.container_instance_arn.as_ref()),
-        ]
-    });
-    task_grid(
-        tasks,
-        [
-            "TASK",
-            "TASK DEFINITION",
-            "LAST STATUS",
-            "DESIRED",
-            "HEALTH",
-            "GROUP",
-            "INSTANCE",
-        ],
-        rows,
-    )
+    let columns = Columns::new(tasks)
+        .column("TASK", |task| short(task.task_arn.as_ref()))
+        .column("TASK DEFINITION", |task| {
+            short(task.task_definition_arn.as_ref())
+        })
+        .column("LAST STATUS", last_status)
+        .column("DESIRED", |task| text(task.desired_status.as_ref()))
+        .column("HEALTH", health)
+        .column("GROUP", |task| text(task.group.as_ref()))
+        .column("INSTANCE", |task| {
+            short(task.container_instance_arn.as_ref())
+        });
+    with_replicas(tasks, columns)
 }
 
 /// Returns one row for each stopped task, newest first, including the stop reason.
 pub(crate) fn stopped(mut tasks: Vec<Task>) -> String {
     let at = |task: &Task| task.stopped_at.unwrap_or_default();
     tasks.sort_by(|one, other| at(other).total_cmp(&at(one)));
-    let rows = tasks.iter().map(|task| {
-        let mut containers = task.containers.iter();
-        // Prefer the container that failed over those that were stopped as a result.
-        let failed = containers
-            .clone()
-            .find(|container| container.reason.is_some());
-        let code = containers.find_map(|container| container.exit_code.filter(|code| *code != 0));
-        let code = code.or_else(|| {
-            task.containers
-                .iter()
-                .find_map(|container| container.exit_code)
+    let columns = Columns::new(&tasks)
+        .column("TASK", |task| short(task.task_arn.as_ref()))
+        .column("TASK DEFINITION", |task| {
+            short(task.task_definition_arn.as_ref())
+        })
+        .column("STOPPED", |task| time(task.stopped_at))
+        .column("EXIT CODE", |task| {
+            // Prefer the container that failed over those that were stopped as a result.
+            let codes = task.containers.iter().filter_map(|own| own.exit_code);
+            number(codes.min_by_key(|code| *code == 0))
+        })
+        .column("REASON", |task| {
+            let of_container = task.containers.iter().find_map(|own| own.reason.clone());
+            let mut reasons = Vec::from_iter(stop_reason(task).into_iter().chain(of_container));
+            // A container that never started has the same reason as its task.
+            reasons.dedup();
+            reasons.join(": ")
         });
-        let stop_reason = stop_reason(task);
-        let reasons = [
-            stop_reason.as_deref(),
-            failed.and_then(|container| container.reason.as_deref()),
-        ];
-        let mut reasons: Vec<_> = reasons.into_iter().flatten().collect();
-        // A container that never started has the same reason as its task.
-        reasons.dedup();
-        [
-            short(task.task_arn.as_ref()),
-            short(task.task_definition_arn.as_ref()),
-            time(task.stopped_at),
-            number(code),
-            reasons.join(": "),
-        ]
-    });
-    let headings = ["TASK", "TASK DEFINITION", "STOPPED", "EXIT CODE", "REASON"];
-    task_grid(&tasks, headings, rows)
+    with_replicas(&tasks, columns)
 }
 
 /// Formats a task with its containers and its stop reason, if any.
@@ -153,29 +119,17 @@ pub(crate) fn task(task: &Task) -> String {
         .chain(replica_name(task).map(|name| ("Replica", name.to_owned())))
         .chain(gpus),
     );
-    let rows = task.containers.iter().map(|container| {
-        [
-            text(container.name.as_ref()),
-            text(container.image.as_ref()),
-            text(container.last_status.as_ref()),
-            text(container.health_status.as_ref()),
-            number(container.exit_code),
-            joined(&ports(container)),
-            text(container.reason.as_ref()),
-        ]
-    });
-    let containers = grid(
-        [
-            "CONTAINER",
-            "IMAGE",
-            "LAST STATUS",
-            "HEALTH",
-            "EXIT CODE",
-            "PORTS",
-            "REASON",
-        ],
-        rows,
-    );
+    let containers = Columns::new(&task.containers)
+        .column("CONTAINER", |container| text(container.name.as_ref()))
+        .column("IMAGE", |container| text(container.image.as_ref()))
+        .column("LAST STATUS", |container| {
+            text(container.last_status.as_ref())
+        })
+        .column("HEALTH", |container| text(container.health_status.as_ref()))
+        .column("EXIT CODE", |container| number(container.exit_code))
+        .column("PORTS", |container| joined(&ports(container)))
+        .column("REASON", |container| text(container.reason.as_ref()))
+        .render();
     format!("{head}\n\n{containers}")
 }
 

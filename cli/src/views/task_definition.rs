@@ -1,6 +1,8 @@
 //! Text output for task definitions.
 
-use roadstead_base::output::grid::{ABSENT, fields, grid, joined, number, short, text, time};
+use roadstead_base::output::grid::{
+    ABSENT, Columns, fields, grid, joined, number, short, text, time, yes_no,
+};
 use roadstead_client::proto::ecs::{ContainerDefinition, Tag, TaskDefinition};
 
 /// Returns one row for each revision ARN.
@@ -47,43 +49,23 @@ pub(crate) fn task_definition(definition: &TaskDefinition, tags: &[Tag]) -> Stri
 
 /// Includes a log column only if a container has a log configuration.
 fn containers(definition: &TaskDefinition) -> String {
-    let all = definition.container_definitions.iter();
+    let all = &definition.container_definitions;
     let own_address = definition.network_mode.as_deref() == Some("awsvpc");
-    let rows = all.clone().map(|container| {
-        [
-            text(container.name.as_ref()),
-            text(container.image.as_ref()),
-            number(container.cpu),
-            number(container.memory.or(container.memory_reservation)),
-            joined(&ports(container, own_address)),
-            if container.essential.unwrap_or(true) {
-                "yes"
-            } else {
-                "no"
-            }
-            .to_owned(),
-        ]
-    });
-    let logs: Vec<_> = all.map(log).collect();
-    if logs.iter().all(|log| log == ABSENT) {
-        let headings = ["CONTAINER", "IMAGE", "CPU", "MEMORY", "PORTS", "ESSENTIAL"];
-        return grid(headings, rows);
+    let mut columns = Columns::new(all)
+        .column("CONTAINER", |container| text(container.name.as_ref()))
+        .column("IMAGE", |container| text(container.image.as_ref()))
+        .column("CPU", |container| number(container.cpu))
+        .column("MEMORY", |container| {
+            number(container.memory.or(container.memory_reservation))
+        })
+        .column("PORTS", |container| joined(&ports(container, own_address)))
+        .column("ESSENTIAL", |container| {
+            yes_no(container.essential.unwrap_or(true))
+        });
+    if all.iter().any(|container| log(container) != ABSENT) {
+        columns = columns.column("LOG", log);
     }
-    let rows = rows.zip(logs);
-    grid(
-        [
-            "CONTAINER",
-            "IMAGE",
-            "CPU",
-            "MEMORY",
-            "PORTS",
-            "ESSENTIAL",
-            "LOG",
-        ],
-        rows.map(|([name, image, cpu, memory, ports, essential], log)| {
-            [name, image, cpu, memory, ports, essential, log]
-        }),
-    )
+    columns.render()
 }
 
 fn gpus(definition: &TaskDefinition) -> Vec<String> {

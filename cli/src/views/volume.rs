@@ -1,6 +1,6 @@
 //! Text output for volumes.
 
-use roadstead_base::output::grid::{grid, short, size, text, time};
+use roadstead_base::output::grid::{Columns, grid, number, short, size, text, time, yes_no};
 use roadstead_base::output::terminal::plain;
 use roadstead_client::proto::console::{
     Volume, VolumeCopy, VolumeJob, VolumeProtection, VolumeSnapshot,
@@ -8,38 +8,29 @@ use roadstead_client::proto::console::{
 
 /// Returns one row for each volume.
 pub(crate) fn volumes(volumes: &[Volume]) -> String {
-    let rows = volumes.iter().map(|volume| {
-        let host = volume.host_name.as_ref();
-        let host = host.map_or_else(|| "deregistered".to_owned(), |host| text(Some(host)));
-        let tasks = volume.task_arns.iter().map(|task| short(Some(task)));
-        let tasks = tasks.collect::<Vec<_>>().join(" ");
-        [
-            text(volume.name.as_ref()),
-            host,
-            short(volume.container_instance_arn.as_ref()),
-            time(volume.created_at),
+    Columns::new(volumes)
+        .column("VOLUME", |volume| text(volume.name.as_ref()))
+        .column("HOST", |volume| {
+            let host = volume.host_name.as_deref();
+            host.unwrap_or("deregistered").to_owned()
+        })
+        .column("INSTANCE", |volume| {
+            short(volume.container_instance_arn.as_ref())
+        })
+        .column("CREATED", |volume| time(volume.created_at))
+        .column("TASKS", |volume| {
+            let tasks = volume.task_arns.iter().map(|task| short(Some(task)));
+            let tasks = tasks.collect::<Vec<_>>().join(" ");
             if tasks.is_empty() {
                 "-".to_owned()
             } else {
                 tasks
-            },
-            volume
-                .protection
-                .as_ref()
-                .map_or_else(|| "-".to_owned(), off_host_copy),
-        ]
-    });
-    grid(
-        [
-            "VOLUME",
-            "HOST",
-            "INSTANCE",
-            "CREATED",
-            "TASKS",
-            "OFF-HOST COPY",
-        ],
-        rows,
-    )
+            }
+        })
+        .column("OFF-HOST COPY", |volume| {
+            text(volume.protection.as_ref().map(off_host_copy).as_ref())
+        })
+        .render()
 }
 
 fn off_host_copy(protection: &VolumeProtection) -> String {
@@ -58,37 +49,25 @@ fn age(snapshot: &VolumeSnapshot) -> String {
 }
 
 pub(crate) fn snapshots(snapshots: &[VolumeSnapshot]) -> String {
-    let rows = snapshots.iter().map(|snapshot| {
-        [
-            format!("{:.8}", snapshot.id()),
-            snapshot.volume().to_owned(),
-            time(snapshot.taken_at),
-            size(snapshot.size_bytes()),
-            size(snapshot.added_bytes()),
-            text(
-                snapshot
-                    .pause_ms
-                    .map(|pause| format!("{pause} ms"))
-                    .as_ref(),
-            ),
-            format!(
-                "{}{}",
-                if snapshot.manual() {
-                    "manual"
-                } else {
-                    "scheduled"
-                },
-                if snapshot.damaged() { ", DAMAGED" } else { "" }
-            ),
-            snapshot.location().to_owned(),
-        ]
-    });
-    grid(
-        [
-            "SNAPSHOT", "VOLUME", "TAKEN", "SIZE", "ADDED", "PAUSE", "TYPE", "LOCATION",
-        ],
-        rows,
-    )
+    Columns::new(snapshots)
+        .column("SNAPSHOT", |snapshot| format!("{:.8}", snapshot.id()))
+        .column("VOLUME", |snapshot| snapshot.volume().to_owned())
+        .column("TAKEN", |snapshot| time(snapshot.taken_at))
+        .column("SIZE", |snapshot| size(snapshot.size_bytes()))
+        .column("ADDED", |snapshot| size(snapshot.added_bytes()))
+        .column("PAUSE", |snapshot| {
+            number(snapshot.pause_ms.map(|pause| format!("{pause} ms")))
+        })
+        .column("TYPE", |snapshot| {
+            let kind = if snapshot.manual() {
+                "manual"
+            } else {
+                "scheduled"
+            };
+            kind.to_owned() + if snapshot.damaged() { ", DAMAGED" } else { "" }
+        })
+        .column("LOCATION", |snapshot| snapshot.location().to_owned())
+        .render()
 }
 
 /// Describes what a job will do.
@@ -138,7 +117,7 @@ pub(crate) fn copies(copies: &[VolumeCopy]) -> String {
                 size
             },
             time(copy.modified_at.filter(|at| *at > 0.0)),
-            if copy.current() { "yes" } else { "no" }.to_owned(),
+            yes_no(copy.current()),
         ]
     });
     grid(

@@ -23,6 +23,37 @@ pub fn grid<const COLUMNS: usize>(
     table(&headings, rows.into_iter().map(Vec::from))
 }
 
+/// Builds a table with one row for each item, so that each heading is written beside the source of its cells.
+#[derive(Debug)]
+#[must_use]
+pub struct Columns<'a, T> {
+    items: &'a [T],
+    headings: Vec<&'a str>,
+    rows: Vec<Vec<String>>,
+}
+
+impl<'a, T> Columns<'a, T> {
+    pub fn new(items: &'a [T]) -> Self {
+        Self {
+            items,
+            headings: Vec::new(),
+            rows: vec![Vec::new(); items.len()],
+        }
+    }
+
+    pub fn column(mut self, heading: &'a str, cell: impl Fn(&T) -> String) -> Self {
+        self.headings.push(heading);
+        for (row, item) in self.rows.iter_mut().zip(self.items) {
+            row.push(cell(item));
+        }
+        self
+    }
+
+    pub fn render(self) -> String {
+        table(&self.headings, self.rows)
+    }
+}
+
 /// Like [`grid`], for a column count that is only known at run time.
 pub fn table(headings: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
     let mut table = Table::new();
@@ -56,6 +87,10 @@ pub fn text(value: Option<&String>) -> String {
 /// Formats the number, or a dash if it is missing.
 pub fn number<N: ToString>(value: Option<N>) -> String {
     value.map_or_else(|| ABSENT.to_owned(), |number| number.to_string())
+}
+
+pub fn yes_no(value: bool) -> String {
+    if value { "yes" } else { "no" }.to_owned()
 }
 
 /// Formats a comma-separated list, or a dash if it is empty.

@@ -22,7 +22,7 @@ use std::path::PathBuf;
 use roadstead_base::config;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
-use roadstead_base::output::grid::grid;
+use roadstead_base::output::grid::Columns;
 use roadstead_base::output::{self, Format};
 use roadstead_client::Endpoint;
 use serde_json::json;
@@ -189,14 +189,11 @@ fn show(hosts: &[Host], format: Format, summary: &str) -> Result<(), Error> {
             output::write_json(&json!({"hosts": Vec::from_iter(hosts)}))
         }
         Format::Table => {
-            let rows = hosts.iter().map(|host| {
-                [
-                    host.ssh.destination.clone(),
-                    host.address.to_string(),
-                    roles(host).join(", "),
-                ]
-            });
-            let table = grid(["HOST", "ADDRESS", "ROLES"], rows);
+            let table = Columns::new(hosts)
+                .column("HOST", |host| host.ssh.destination.clone())
+                .column("ADDRESS", |host| host.address.to_string())
+                .column("ROLES", |host| roles(host).join(", "))
+                .render();
             output::write_line(&format!("{table}\n\n{summary}"))
         }
     }

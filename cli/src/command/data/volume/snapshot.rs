@@ -3,7 +3,7 @@
 use roadstead_base::confirm;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
-use roadstead_base::output::grid::grid;
+use roadstead_base::output::grid::Columns;
 use roadstead_client::proto::console::{
     StartVolumeJobRequest, VolumeDescription, VolumeSnapshotRequest, volumes_rpc,
 };
@@ -105,16 +105,10 @@ pub(super) async fn repositories(connection: &Connection, volume: &Name) -> Resu
         )
         .await?;
     connection.show(&response, |response| {
-        grid(
-            ["LOCATION", "REPOSITORY", "PASSWORD"],
-            response.repositories.iter().map(|repository| {
-                [
-                    repository.location(),
-                    repository.path(),
-                    repository.password(),
-                ]
-                .map(str::to_owned)
-            }),
-        )
+        Columns::new(&response.repositories)
+            .column("LOCATION", |repository| repository.location().to_owned())
+            .column("REPOSITORY", |repository| repository.path().to_owned())
+            .column("PASSWORD", |repository| repository.password().to_owned())
+            .render()
     })
 }

@@ -1,81 +1,47 @@
 //! Renders resource usage as text.
 
-use roadstead_base::output::grid::{ABSENT, byte_rate, grid, size};
+use roadstead_base::output::grid::{ABSENT, Columns, byte_rate, number, size};
 
 use super::rates::{ContainerRow, InstanceRow};
 
 pub(super) fn containers(rows: &[ContainerRow]) -> String {
-    let rows = rows.iter().map(|row| {
-        [
-            row.task.clone(),
-            row.container.clone(),
-            row.group.clone(),
-            units(row.cpu_units),
-            of(row.memory_bytes, row.memory_limit_bytes),
-            byte_rate(row.received_bytes),
-            byte_rate(row.sent_bytes),
-            byte_rate(row.read_bytes),
-            byte_rate(row.written_bytes),
-            row.processes
-                .map_or_else(|| ABSENT.to_owned(), |count| count.to_string()),
-            row.host_name.clone(),
-            row.throttled_percent
-                .map_or_else(|| ABSENT.to_owned(), |percent| format!("{percent:.0}%")),
-        ]
-    });
-    let headings = [
-        "TASK",
-        "CONTAINER",
-        "GROUP",
-        "CPU UNITS",
-        "MEMORY",
-        "RECEIVED/S",
-        "SENT/S",
-        "READ/S",
-        "WRITTEN/S",
-        "PROCESSES",
-        "HOST",
-        "THROTTLED",
-    ];
-    grid(headings, rows)
+    Columns::new(rows)
+        .column("TASK", |row| row.task.clone())
+        .column("CONTAINER", |row| row.container.clone())
+        .column("GROUP", |row| row.group.clone())
+        .column("CPU UNITS", |row| units(row.cpu_units))
+        .column("MEMORY", |row| of(row.memory_bytes, row.memory_limit_bytes))
+        .column("RECEIVED/S", |row| byte_rate(row.received_bytes))
+        .column("SENT/S", |row| byte_rate(row.sent_bytes))
+        .column("READ/S", |row| byte_rate(row.read_bytes))
+        .column("WRITTEN/S", |row| byte_rate(row.written_bytes))
+        .column("PROCESSES", |row| number(row.processes))
+        .column("HOST", |row| row.host_name.clone())
+        .column("THROTTLED", |row| {
+            number(row.throttled_percent.map(|share| format!("{share:.0}%")))
+        })
+        .render()
 }
 
 pub(super) fn instances(rows: &[InstanceRow]) -> String {
-    let rows = rows.iter().map(|row| {
-        let cpu = match row.cpu_units_total {
+    Columns::new(rows)
+        .column("INSTANCE", |row| row.container_instance.clone())
+        .column("HOST", |row| row.host_name.clone())
+        .column("CPU UNITS", |row| match row.cpu_units_total {
             Some(total) => format!("{} of {total:.0}", units(row.cpu_units)),
             None => ABSENT.to_owned(),
-        };
-        let containers = match &row.trouble {
+        })
+        .column("MEMORY", |row| of(row.memory_bytes, row.memory_total_bytes))
+        .column("RECEIVED/S", |row| byte_rate(row.received_bytes))
+        .column("SENT/S", |row| byte_rate(row.sent_bytes))
+        .column("READ/S", |row| byte_rate(row.read_bytes))
+        .column("WRITTEN/S", |row| byte_rate(row.written_bytes))
+        .column("DISK", |row| of(row.disk_bytes, row.disk_total_bytes))
+        .column("CONTAINERS", |row| match &row.trouble {
             Some(trouble) => trouble.clone(),
             None => row.containers.to_string(),
-        };
-        [
-            row.container_instance.clone(),
-            row.host_name.clone(),
-            cpu,
-            of(row.memory_bytes, row.memory_total_bytes),
-            byte_rate(row.received_bytes),
-            byte_rate(row.sent_bytes),
-            byte_rate(row.read_bytes),
-            byte_rate(row.written_bytes),
-            of(row.disk_bytes, row.disk_total_bytes),
-            containers,
-        ]
-    });
-    let headings = [
-        "INSTANCE",
-        "HOST",
-        "CPU UNITS",
-        "MEMORY",
-        "RECEIVED/S",
-        "SENT/S",
-        "READ/S",
-        "WRITTEN/S",
-        "DISK",
-        "CONTAINERS",
-    ];
-    grid(headings, rows)
+        })
+        .render()
 }
 
 fn units(units: Option<f64>) -> String {

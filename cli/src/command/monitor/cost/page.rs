@@ -1,24 +1,15 @@
 //! Renders a cluster's cost report as text.
 
-use roadstead_base::output::grid::grid;
+use roadstead_base::output::grid::{Columns, number};
 use roadstead_client::proto::console::{DescribeCostResponse, GroupCost, TaskSize};
 
 pub(super) fn bill(bill: &DescribeCostResponse, since: &str) -> String {
-    let headings = [
-        "SERVICE",
-        "TASKS",
-        "CPU UNITS USED",
-        "MIB USED",
-        "A MONTH",
-        "UNUSED",
-        "ON FARGATE",
-    ];
     let unused = bill
         .groups
         .iter()
         .fold(0.0, |sum, group| sum + group.unused());
     let mut lines = vec![
-        grid(headings, bill.groups.iter().map(row)),
+        table(&bill.groups),
         format!(
             "\nThe hosts cost {:.2} a month: {:.2} is not reserved, and {unused:.2} is reserved and not used.",
             bill.total(),
@@ -59,25 +50,23 @@ fn fargate_summary(bill: &DescribeCostResponse) -> String {
     )
 }
 
-fn row(group: &GroupCost) -> [String; 7] {
-    let money = |amount: Option<f64>| {
-        amount.map_or_else(|| "-".to_owned(), |amount| format!("{amount:.2}"))
-    };
-    let used = |of: fn(&TaskSize) -> f64| {
-        let used = group
-            .used
-            .map_or_else(|| "-".to_owned(), |used| format!("{:.0}", of(&used)));
+fn table(groups: &[GroupCost]) -> String {
+    let money = |amount: Option<f64>| number(amount.map(|amount| format!("{amount:.2}")));
+    let used = |group: &GroupCost, of: fn(&TaskSize) -> f64| {
+        let used = number(group.used.map(|used| format!("{:.0}", of(&used))));
         format!("{used} of {:.0}", of(&group.reserved.unwrap_or_default()))
     };
-    [
-        group.service.as_deref().unwrap_or(group.group()).to_owned(),
-        group.tasks().to_string(),
-        used(TaskSize::cpu_units),
-        used(TaskSize::memory_mib),
-        money(group.cost),
-        money(group.unused),
-        money(group.fargate_cost),
-    ]
+    Columns::new(groups)
+        .column("SERVICE", |group| {
+            group.service.as_deref().unwrap_or(group.group()).to_owned()
+        })
+        .column("TASKS", |group| group.tasks().to_string())
+        .column("CPU UNITS USED", |group| used(group, TaskSize::cpu_units))
+        .column("MIB USED", |group| used(group, TaskSize::memory_mib))
+        .column("A MONTH", |group| money(group.cost))
+        .column("UNUSED", |group| money(group.unused))
+        .column("ON FARGATE", |group| money(group.fargate_cost))
+        .render()
 }
 
 fn proposal(group: &GroupCost, since: &str) -> Option<String> {

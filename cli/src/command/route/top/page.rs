@@ -1,6 +1,6 @@
 //! Renders traffic rates as text.
 
-use roadstead_base::output::grid::{byte_rate, grid};
+use roadstead_base::output::grid::{Columns, byte_rate};
 
 use super::rates::{Rates, Row};
 
@@ -10,83 +10,36 @@ pub(super) fn page(rates: &Rates) -> String {
         1 => "1 load balancer".to_owned(),
         several => format!("{several} load balancers"),
     };
-    let targets = rates.targets.iter().map(|target| {
-        [
-            target.target_group.clone(),
-            target.target.clone(),
-            target.state.clone(),
-            rate(target.requests),
-            rate(target.failed),
-            time(target.mean),
-            target.under_way.to_string(),
-            target.last_probes.join(", "),
-        ]
-    });
-    let targets = grid(
-        [
-            "TARGET GROUP",
-            "TARGET",
-            "STATE",
-            "REQUESTS/S",
-            "FAILED/S",
-            "MEAN",
-            "UNDER WAY",
-            "LAST PROBES",
-        ],
-        targets,
-    );
-    let listeners = rates.listeners.iter().map(|listener| {
-        let [name, requests, client, server, failed, p50, p99] = row(&listener.row);
-        let sent = byte_rate(Some(listener.sent_bytes));
-        [name, requests, client, server, failed, p50, p99, sent]
-    });
-    let listeners = grid(
-        [
-            "LISTENER",
-            "REQUESTS/S",
-            "4XX/S",
-            "5XX/S",
-            "FAILED/S",
-            "P50",
-            "P99",
-            "SENT/S",
-        ],
-        listeners,
-    );
-    let groups = rates.target_groups.iter().map(|group| {
-        let [name, requests, client, server, failed, p50, p99] = row(&group.row);
-        let (retried, waiting) = (rate(group.retried), group.waiting.to_string());
-        [
-            name, requests, client, server, failed, p50, p99, retried, waiting,
-        ]
-    });
-    let groups = grid(
-        [
-            "TARGET GROUP",
-            "REQUESTS/S",
-            "4XX/S",
-            "5XX/S",
-            "FAILED/S",
-            "P50",
-            "P99",
-            "RETRIED/S",
-            "WAITING",
-        ],
-        groups,
-    );
+    let targets = Columns::new(&rates.targets)
+        .column("TARGET GROUP", |target| target.target_group.clone())
+        .column("TARGET", |target| target.target.clone())
+        .column("STATE", |target| target.state.clone())
+        .column("REQUESTS/S", |target| rate(target.requests))
+        .column("FAILED/S", |target| rate(target.failed))
+        .column("MEAN", |target| time(target.mean))
+        .column("UNDER WAY", |target| target.under_way.to_string())
+        .column("LAST PROBES", |target| target.last_probes.join(", "))
+        .render();
+    let listeners = traffic(&rates.listeners, "LISTENER", |listener| &listener.row)
+        .column("SENT/S", |listener| byte_rate(Some(listener.sent_bytes)))
+        .render();
+    let groups = traffic(&rates.target_groups, "TARGET GROUP", |group| &group.row)
+        .column("RETRIED/S", |group| rate(group.retried))
+        .column("WAITING", |group| group.waiting.to_string())
+        .render();
     format!("{nodes}\n\n{listeners}\n\n{groups}\n\n{targets}")
 }
 
-fn row(row: &Row) -> [String; 7] {
-    [
-        row.name.clone(),
-        rate(row.requests),
-        rate(row.client_errors),
-        rate(row.server_errors),
-        rate(row.failed),
-        time(row.p50),
-        time(row.p99),
-    ]
+/// Returns the columns that listeners and target groups share.
+fn traffic<'a, T>(items: &'a [T], heading: &'a str, row: fn(&T) -> &Row) -> Columns<'a, T> {
+    Columns::new(items)
+        .column(heading, |item| row(item).name.clone())
+        .column("REQUESTS/S", |item| rate(row(item).requests))
+        .column("4XX/S", |item| rate(row(item).client_errors))
+        .column("5XX/S", |item| rate(row(item).server_errors))
+        .column("FAILED/S", |item| rate(row(item).failed))
+        .column("P50", |item| time(row(item).p50))
+        .column("P99", |item| time(row(item).p99))
 }
 
 /// Formats low rates with one decimal, so that one request in ten seconds does not show as 0.
