@@ -93,6 +93,14 @@ impl Connection {
         Ok(method.decode_response(&response.await?)?)
     }
 
+    /// Calls a method whose request has no fields.
+    pub async fn get<Req: Message + Default, Resp: Message + Default>(
+        &self,
+        method: Unary<Req, Resp>,
+    ) -> Result<Resp, Error> {
+        self.call(method, &Req::default()).await
+    }
+
     async fn call_encoded(&self, path: &'static str, request: Bytes) -> Result<Bytes, Error> {
         let method = path.rsplit('/').next().unwrap_or_default();
         tracing::debug!(request_id = %*REQUEST_ID, method, "calling the control plane");

@@ -7,8 +7,8 @@ use roadstead_base::config;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
-    DescribeAuthorityRequest, InspectHostsRequest, ReadmitRequest, RetireAuthorityRequest,
-    RevokeRequest, RotateAuthorityRequest, RotateSealingKeyRequest, authority_rpc,
+    ReadmitRequest, RetireAuthorityRequest, RevokeRequest, RotateAuthorityRequest,
+    RotateSealingKeyRequest, authority_rpc,
 };
 
 use crate::command::hosts::role_reports;
@@ -68,14 +68,7 @@ pub(crate) enum Command {
 
 pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     let described = match command {
-        Command::Describe => {
-            connection
-                .call(
-                    authority_rpc::DescribeAuthority,
-                    &DescribeAuthorityRequest {},
-                )
-                .await
-        }
+        Command::Describe => connection.get(authority_rpc::DescribeAuthority).await,
         Command::Rotate => {
             connection
                 .call(authority_rpc::RotateAuthority, &RotateAuthorityRequest {})
@@ -131,17 +124,12 @@ async fn rotate_sealing_key(connection: &Connection) -> Result<(), Error> {
             shown = status;
         }
         tokio::time::sleep(POLL_INTERVAL).await;
-        authority = connection
-            .call(
-                authority_rpc::DescribeAuthority,
-                &DescribeAuthorityRequest {},
-            )
-            .await?;
+        authority = connection.get(authority_rpc::DescribeAuthority).await?;
     }
 }
 
 async fn check_all_have_moved(connection: &Connection) -> Result<(), Error> {
-    let mut roles = role_reports::inspect(connection, InspectHostsRequest::default()).await?;
+    let mut roles = role_reports::all(connection).await?;
     roles.retain(|role| role.facts.is_none() || role.certificate_is_of_predecessor());
     if roles.is_empty() {
         return Ok(());

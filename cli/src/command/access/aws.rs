@@ -8,7 +8,7 @@ use roadstead_base::connection::Connection;
 use roadstead_base::context::{self, Environment};
 use roadstead_base::error::Error;
 use roadstead_client::durable;
-use roadstead_client::proto::console::{AwsEndpoint, DescribeControlPlaneRequest, console_rpc};
+use roadstead_client::proto::console::{AwsEndpoint, console_rpc};
 use serde::{Deserialize, Serialize};
 
 use super::access_key;
@@ -87,12 +87,7 @@ fn write_ca_bundle(control_plane: &str, authority: &str) -> Result<String, Error
 
 /// Returns the URL at which this host reaches the AWS API and console, and the server's description of that endpoint.
 pub(crate) async fn endpoint(connection: &Connection) -> Result<(String, AwsEndpoint), Error> {
-    let described = connection
-        .call(
-            console_rpc::DescribeControlPlane,
-            &DescribeControlPlaneRequest {},
-        )
-        .await?;
+    let described = connection.get(console_rpc::DescribeControlPlane).await?;
     let endpoint = described.aws.unwrap_or_default();
     let url = match (connection.host(), endpoint.port) {
         (None, _) => endpoint.url.clone().ok_or_else(|| unserved("127.0.0.1"))?,

@@ -5,8 +5,8 @@ use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::{config, input};
 use roadstead_client::proto::console::{
-    DeleteOperatorRequest, DescribeLoginProviderRequest, ListOperatorsRequest,
-    PutLoginProviderRequest, PutOperatorRequest, TakeOverRequest, operators_rpc,
+    DeleteOperatorRequest, PutLoginProviderRequest, PutOperatorRequest, TakeOverRequest,
+    operators_rpc,
 };
 use roadstead_core::state::document::user::shell_word;
 
@@ -162,9 +162,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
             put(connection, request).await
         }
         Command::List => {
-            let listed = connection
-                .call(operators_rpc::ListOperators, &ListOperatorsRequest {})
-                .await?;
+            let listed = connection.get(operators_rpc::ListOperators).await?;
             connection.show(&listed, |listed| {
                 views::people::operators(&listed.operators)
             })
@@ -242,12 +240,7 @@ async fn put(connection: &Connection, request: PutOperatorRequest) -> Result<(),
 
 async fn name_provider(connection: &Connection, provider: Provider) -> Result<(), Error> {
     let described = if provider.issuer.is_none() && !provider.off {
-        connection
-            .call(
-                operators_rpc::DescribeLoginProvider,
-                &DescribeLoginProviderRequest {},
-            )
-            .await
+        connection.get(operators_rpc::DescribeLoginProvider).await
     } else {
         let secret = provider
             .client_secret_file

@@ -7,7 +7,7 @@ use roadstead_base::config::{self, ConfigError};
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
-    CreateJoinTokenRequest, DeleteJoinTokenRequest, ListJoinTokensRequest, membership_rpc,
+    CreateJoinTokenRequest, DeleteJoinTokenRequest, membership_rpc,
 };
 
 use crate::views;
@@ -66,9 +66,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
             })
         }
         Command::List => {
-            let response = connection
-                .call(membership_rpc::ListJoinTokens, &ListJoinTokensRequest {})
-                .await?;
+            let response = connection.get(membership_rpc::ListJoinTokens).await?;
             connection.show(&response, |response| {
                 views::token::tokens(&response.join_tokens)
             })

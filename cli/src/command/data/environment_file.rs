@@ -5,8 +5,7 @@ use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::input;
 use roadstead_client::proto::console::{
-    DeleteEnvironmentFileRequest, ListEnvironmentFilesRequest, PutEnvironmentFileRequest,
-    environment_files_rpc,
+    DeleteEnvironmentFileRequest, PutEnvironmentFileRequest, environment_files_rpc,
 };
 
 use crate::views;
@@ -57,10 +56,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
         }
         Command::List => {
             let response = connection
-                .call(
-                    environment_files_rpc::ListEnvironmentFiles,
-                    &ListEnvironmentFilesRequest {},
-                )
+                .get(environment_files_rpc::ListEnvironmentFiles)
                 .await?;
             connection.show(&response, |response| {
                 views::secret::environment_files(&response.environment_files)

@@ -11,8 +11,7 @@ use roadstead_base::config;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
-    ConfigureRegistryRequest, DescribeRegistryRequest, RegistryBucket, RegistryCache,
-    image_registry_rpc,
+    ConfigureRegistryRequest, RegistryBucket, RegistryCache, image_registry_rpc,
 };
 
 use crate::views;
@@ -123,15 +122,8 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
         Command::Login(login) => return login::run(&login, connection).await,
         Command::ImportAdvisories { files } => return advisories::import(&files, connection).await,
         Command::Describe => {
-            return connection.show(
-                &connection
-                    .call(
-                        image_registry_rpc::DescribeRegistry,
-                        &DescribeRegistryRequest {},
-                    )
-                    .await?,
-                views::registry::registry,
-            );
+            let registry = connection.get(image_registry_rpc::DescribeRegistry).await?;
+            return connection.show(&registry, views::registry::registry);
         }
         Command::Update(set) => ConfigureRegistryRequest {
             address: set.address,
@@ -164,10 +156,8 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
             ..unchanged
         },
     };
-    connection.show(
-        &connection
-            .call(image_registry_rpc::ConfigureRegistry, &request)
-            .await?,
-        views::registry::registry,
-    )
+    let registry = connection
+        .call(image_registry_rpc::ConfigureRegistry, &request)
+        .await?;
+    connection.show(&registry, views::registry::registry)
 }

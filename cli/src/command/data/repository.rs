@@ -5,7 +5,7 @@ use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::input;
 use roadstead_client::proto::console::{
-    DeleteImageRequest, DeleteRepositoryRequest, ListImagesRequest, ListRepositoriesRequest,
+    DeleteImageRequest, DeleteRepositoryRequest, ListImagesRequest, ListImagesResponse,
     PutRepositoryRequest, image_registry_rpc,
 };
 
@@ -91,33 +91,19 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
         Command::Create(settings) => put(settings, true, connection).await,
         Command::Update(settings) => put(settings, false, connection).await,
         Command::List => connection.show(
-            &connection
-                .call(
-                    image_registry_rpc::ListRepositories,
-                    &ListRepositoriesRequest {},
-                )
-                .await?,
+            &connection.get(image_registry_rpc::ListRepositories).await?,
             |listed| views::registry::repositories(&listed.repositories),
         ),
         Command::Images { repository } => {
-            let request = ListImagesRequest {
-                repository: Some(repository),
-            };
-            connection.show(
-                &connection
-                    .call(image_registry_rpc::ListImages, &request)
-                    .await?,
-                views::registry::images,
-            )
+            let listed = images(connection, &repository).await?;
+            connection.show(&listed, views::registry::images)
         }
         Command::DeleteImage { image } => {
             let request = DeleteImageRequest { image: Some(image) };
-            connection.show(
-                &connection
-                    .call(image_registry_rpc::DeleteImage, &request)
-                    .await?,
-                |_| format!("{} is deleted", request.image()),
-            )
+            let response = connection
+                .call(image_registry_rpc::DeleteImage, &request)
+                .await?;
+            connection.show(&response, |_| format!("{} is deleted", request.image()))
         }
         Command::Delete { name, force } => {
             let request = DeleteRepositoryRequest {
@@ -132,6 +118,18 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
             )
         }
     }
+}
+
+pub(crate) async fn images(
+    connection: &Connection,
+    repository: &str,
+) -> Result<ListImagesResponse, Error> {
+    let request = ListImagesRequest {
+        repository: Some(repository.to_owned()),
+    };
+    connection
+        .call(image_registry_rpc::ListImages, &request)
+        .await
 }
 
 async fn put(settings: Settings, create: bool, connection: &Connection) -> Result<(), Error> {

@@ -11,8 +11,8 @@ use roadstead_client::proto::ecs::{Service, UpdateServiceRequest};
 use roadstead_client::proto::secretsmanager::{
     CreateSecretRequest, DeleteSecretRequest, DescribeSecretRequest, DescribeSecretResponse,
     GetSecretValueRequest, ListSecretsRequest, ListSecretsResponse, PutSecretValueRequest,
-    PutSecretValueResponse, RestoreSecretRequest, UpdateSecretVersionStageRequest,
-    secrets_manager_rpc,
+    PutSecretValueResponse, RestoreSecretRequest, RestoreSecretResponse,
+    UpdateSecretVersionStageRequest, secrets_manager_rpc,
 };
 use roadstead_compose::secret::{create_request, text_or_binary};
 
@@ -186,15 +186,9 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
             })
         }
         Command::Restore { secret } => {
-            let request = RestoreSecretRequest {
-                secret_id: Some(secret),
-            };
-            let response = connection
-                .call(secrets_manager_rpc::RestoreSecret, &request)
-                .await?;
+            let response = restore(connection, secret).await?;
             connection.show(&response, |response| {
-                let name = response.name.as_deref().unwrap_or_default();
-                format!("restored secret {name}")
+                format!("restored secret {}", response.name())
             })
         }
     }
@@ -216,12 +210,7 @@ async fn restore_if_deleted(connection: &Connection, name: &str) -> Result<(), E
     // A user may be allowed to write a secret, but not to describe it.
     let described = describe(connection, name).await;
     if described.is_ok_and(|secret| secret.deleted_date.is_some()) {
-        let request = RestoreSecretRequest {
-            secret_id: Some(name.to_owned()),
-        };
-        connection
-            .call(secrets_manager_rpc::RestoreSecret, &request)
-            .await?;
+        restore(connection, name.to_owned()).await?;
         eprintln!("restored the deleted secret {name}");
     }
     Ok(())
@@ -271,6 +260,15 @@ async fn set(
         version_stages: vec![CURRENT.to_owned()],
     };
     Ok((response, services))
+}
+
+async fn restore(connection: &Connection, secret: String) -> Result<RestoreSecretResponse, Error> {
+    let request = RestoreSecretRequest {
+        secret_id: Some(secret),
+    };
+    connection
+        .call(secrets_manager_rpc::RestoreSecret, &request)
+        .await
 }
 
 async fn describe(connection: &Connection, secret: &str) -> Result<DescribeSecretResponse, Error> {

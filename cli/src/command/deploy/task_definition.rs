@@ -183,6 +183,12 @@ pub(crate) async fn list(
     .await
 }
 
+/// Returns a revision without its tags.
+pub(crate) async fn get(connection: &Connection, reference: &str) -> Result<TaskDefinition, Error> {
+    let response = describe(connection, reference).await?;
+    Ok(response.task_definition.unwrap_or_default())
+}
+
 async fn families(
     connection: &Connection,
     prefix: Option<String>,

@@ -8,7 +8,7 @@ use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::grid::grid;
 use roadstead_base::output::terminal::plain;
-use roadstead_client::proto::console::{DiagnoseRequest, DiagnoseResponse, hosts_rpc};
+use roadstead_client::proto::console::{DiagnoseResponse, hosts_rpc};
 use serde_json::json;
 
 #[derive(Debug, clap::Args)]
@@ -33,9 +33,7 @@ pub(crate) async fn run(connection: &Connection, args: Args) -> Result<(), Error
     if let Some(path) = args.bundle {
         return Box::pin(bundle::write(connection, &path)).await;
     }
-    let report = connection
-        .call(hosts_rpc::Diagnose, &DiagnoseRequest {})
-        .await?;
+    let report = connection.get(hosts_rpc::Diagnose).await?;
     let json = json!({"findings": report.findings, "roles": report.roles});
     connection.show(&json, |_| page(&report))?;
     if report

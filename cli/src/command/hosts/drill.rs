@@ -14,8 +14,7 @@ use roadstead_base::context::Globals;
 use roadstead_base::error::Error;
 use roadstead_base::{config, confirm};
 use roadstead_client::proto::console::{
-    DescribeTrafficRequest, DrillReceipt, InspectHostsRequest, RecordDrillRequest, RoleReport,
-    console_rpc, drills_rpc,
+    DrillReceipt, RecordDrillRequest, RoleReport, console_rpc, drills_rpc,
 };
 use roadstead_client::proto::ecs::{ListTasksRequest, Service, ecs_rpc};
 use serde_json::json;
@@ -182,7 +181,7 @@ async fn look(
     wanted: Option<&str>,
 ) -> Result<(Vec<RoleReport>, Option<Victim>), Error> {
     let (roles, services) = (
-        role_reports::inspect(connection, InspectHostsRequest::default()).await?,
+        role_reports::all(connection).await?,
         service::all(connection).await?,
     );
     if let Some(trouble) = plan::trouble(&roles, &all_services(connection).await?) {
@@ -239,7 +238,7 @@ async fn carry_out(
     let began = Instant::now();
     sleep(step.lasts).await;
     let trouble = async || {
-        let roles = role_reports::inspect(connection, InspectHostsRequest::default()).await?;
+        let roles = role_reports::all(connection).await?;
         Ok(plan::trouble(&roles, &all_services(connection).await?)
             .or_else(|| step.pending_reason(&roles)))
     };
@@ -282,9 +281,7 @@ async fn carry_out(
 
 /// Returns the cumulative total and failed request counts of each load balancer process.
 async fn counts(connection: &Connection) -> Result<BTreeMap<String, (u64, u64)>, Error> {
-    let traffic = connection
-        .call(console_rpc::DescribeTraffic, &DescribeTrafficRequest {})
-        .await?;
+    let traffic = connection.get(console_rpc::DescribeTraffic).await?;
     let nodes = traffic.load_balancer_nodes.into_iter().map(|node| {
         let requests = node
             .listeners

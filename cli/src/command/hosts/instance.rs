@@ -6,7 +6,7 @@ use clap::Subcommand;
 use roadstead_base::connection::{Connection, every_page};
 use roadstead_base::error::Error;
 use roadstead_base::output::{self, Format};
-use roadstead_client::proto::console::{DescribeNetworkRequest, network_rpc};
+use roadstead_client::proto::console::network_rpc;
 use roadstead_client::proto::ecs::{
     Attribute, ChangeAttributesRequest, ContainerInstance, DeregisterContainerInstanceRequest,
     DescribeContainerInstancesRequest, DescribeContainerInstancesResponse,
@@ -255,9 +255,7 @@ pub(crate) async fn describe_all(
 
 /// Returns the hosts' addresses by instance ID. ECS's description has none, and a policy may deny reading the network.
 async fn addresses(connection: &Connection) -> BTreeMap<String, String> {
-    let network = connection
-        .call(network_rpc::DescribeNetwork, &DescribeNetworkRequest {})
-        .await;
+    let network = connection.get(network_rpc::DescribeNetwork).await;
     let hosts = network.into_iter().flat_map(|network| network.hosts);
     hosts
         .filter_map(|host| host.container_instance_id.zip(host.address))

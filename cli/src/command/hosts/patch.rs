@@ -5,9 +5,7 @@ use std::time::Duration;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::{config, confirm};
-use roadstead_client::proto::console::{
-    DescribeHostPatchRequest, HostPatch, PatchHostsRequest, hosts_rpc,
-};
+use roadstead_client::proto::console::{HostPatch, PatchHostsRequest, hosts_rpc};
 use tokio::time::{Instant, sleep};
 
 use crate::command::lookup::short_id;
@@ -86,10 +84,7 @@ async fn follow(connection: &Connection, mut run: HostPatch) -> Result<HostPatch
         }
         shown = line;
         sleep(POLL_INTERVAL).await;
-        line = match connection
-            .call(hosts_rpc::DescribeHostPatch, &DescribeHostPatchRequest {})
-            .await
-        {
+        line = match connection.get(hosts_rpc::DescribeHostPatch).await {
             Ok(newest) => {
                 (run, heard_at) = (newest, Instant::now());
                 summary(&run)

@@ -19,6 +19,11 @@ pub(crate) async fn inspect(
     Ok(response.roles)
 }
 
+/// Returns every role's report, without the optional checks.
+pub(crate) async fn all(connection: &Connection) -> Result<Vec<RoleReport>, Error> {
+    inspect(connection, InspectHostsRequest::default()).await
+}
+
 pub(crate) async fn order(
     connection: &Connection,
     role: &RoleReport,

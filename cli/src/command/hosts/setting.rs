@@ -4,9 +4,7 @@ use clap::Subcommand;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::grid::{grid, text};
-use roadstead_client::proto::console::{
-    ListSettingsRequest, PutSettingRequest, Setting, settings_rpc,
-};
+use roadstead_client::proto::console::{PutSettingRequest, Setting, settings_rpc};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -36,9 +34,7 @@ Examples:
 pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     match command {
         Command::List => {
-            let response = connection
-                .call(settings_rpc::ListSettings, &ListSettingsRequest {})
-                .await?;
+            let response = connection.get(settings_rpc::ListSettings).await?;
             connection.show(&response, |response| table(&response.settings))
         }
         Command::Set { name, value } => put(connection, name, Some(value)).await,

@@ -221,12 +221,10 @@ impl Run<'_> {
                 .map_err(|error| error.to_string())
         };
         let all = async || {
-            Ok(
-                role_reports::inspect(self.connection, InspectHostsRequest::default())
-                    .await?
-                    .iter()
-                    .find_map(role_reports::trouble),
-            )
+            Ok(role_reports::all(self.connection)
+                .await?
+                .iter()
+                .find_map(role_reports::trouble))
         };
         // Only the previous role's own health was checked. If it was the leader, this role accepts no commands until it
         // finds the new one.
@@ -328,9 +326,7 @@ impl Run<'_> {
     /// Rolls roles back to their previous binaries in reverse order, and describes the result.
     async fn roll_back_roles(&self, touched: &[(&RoleReport, &Binary)]) -> String {
         // If this fails, no server is known to use the older data format, so no server is rolled back.
-        let now = role_reports::inspect(self.connection, InspectHostsRequest::default())
-            .await
-            .unwrap_or_default();
+        let now = role_reports::all(self.connection).await.unwrap_or_default();
         let (mut left, mut is_server_away) = (Vec::new(), false);
         for (role, binary) in touched.iter().rev() {
             let outcome = if let Some(why) = rollback_blocker(role, &now, is_server_away) {

@@ -15,7 +15,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
-use roadstead_base::connection::{Connection, with_request_id};
+use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::{self, Format};
 use roadstead_client::proto::console::{
@@ -34,6 +34,7 @@ use self::merge::Merge;
 use self::printed::Printed;
 use crate::command::deploy::apply::target::Selection;
 use crate::command::lookup::project::Project;
+use crate::stream::task_log;
 
 /// How often `--follow` checks for new tasks and disconnected streams.
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(2);
@@ -290,12 +291,7 @@ impl<'a> MergedLogReader<'a> {
         let connection = self.connection;
         self.merge.ask(source, Instant::now());
         self.pending_reads.push(Box::pin(async move {
-            let opened = connection
-                .console(async |mut console| {
-                    console.task_logs(with_request_id(request.clone())).await
-                })
-                .await;
-            match opened {
+            match task_log::open(connection, &request).await {
                 Ok(log) => next(source, log).await,
                 Err(error) => LogReadResult {
                     source,

@@ -3,8 +3,7 @@
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
-    DescribeControlPlaneRequest, DescribeControlPlaneResponse, ListProblemsRequest, Problem,
-    console_rpc,
+    DescribeControlPlaneResponse, ListProblemsRequest, Problem, console_rpc,
 };
 use serde::Serialize;
 
@@ -21,8 +20,7 @@ struct Status {
 
 pub(crate) async fn run(connection: &Connection) -> Result<(), Error> {
     // Both calls wait for a server that is gone.
-    let request = DescribeControlPlaneRequest {};
-    let describe = connection.call(console_rpc::DescribeControlPlane, &request);
+    let describe = connection.get(console_rpc::DescribeControlPlane);
     let (control_plane, problems) = tokio::join!(describe, problems(connection));
     let control_plane = control_plane?;
 

@@ -95,8 +95,8 @@ impl Project {
         let Some(workload) = self.workload(typed).filter(|_| !exists(typed)) else {
             return Ok(None);
         };
-        let described = task_definition::describe(connection, workload.task_definition()).await?;
-        let mut mounted = described.task_definition.unwrap_or_default().volumes;
+        let definition = task_definition::get(connection, workload.task_definition()).await?;
+        let mut mounted = definition.volumes;
         mounted.retain(|own| listed.volumes.iter().any(|volume| volume.name == own.name));
         Ok(match mounted.as_slice() {
             [only] => only.name.clone(),
@@ -105,12 +105,10 @@ impl Project {
     }
 
     async fn mounts(&self, volume: &str) -> Result<bool, Error> {
+        let connection = &self.target.connection;
         for workload in &self.workloads {
-            let described =
-                task_definition::describe(&self.target.connection, workload.task_definition())
-                    .await?;
-            let mounted = described.task_definition.unwrap_or_default().volumes;
-            if mounted.iter().any(|own| own.name() == volume) {
+            let definition = task_definition::get(connection, workload.task_definition()).await?;
+            if definition.volumes.iter().any(|own| own.name() == volume) {
                 return Ok(true);
             }
         }

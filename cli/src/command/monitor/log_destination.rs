@@ -6,8 +6,7 @@ use roadstead_base::error::Error;
 use roadstead_base::input::secret_argument;
 use roadstead_base::output::grid::grid;
 use roadstead_client::proto::console::{
-    DeleteLogDestinationRequest, ListLogDestinationsRequest, LogDestination,
-    PutLogDestinationRequest, logs_rpc,
+    DeleteLogDestinationRequest, LogDestination, PutLogDestinationRequest, logs_rpc,
 };
 
 #[derive(Debug, Subcommand)]
@@ -70,12 +69,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
             })
         }
         Command::List => {
-            let response = connection
-                .call(
-                    logs_rpc::ListLogDestinations,
-                    &ListLogDestinationsRequest {},
-                )
-                .await?;
+            let response = connection.get(logs_rpc::ListLogDestinations).await?;
             connection.show(&response, |response| {
                 grid(
                     ["NAME", "TARGET", "GROUPS", "PROBLEMS"],

@@ -4,7 +4,7 @@ use clap::Subcommand;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
-    ListLogGroupsRequest, LogArchive, PutRetentionPolicyRequest, console_rpc, logs_rpc,
+    LogArchive, PutRetentionPolicyRequest, console_rpc, logs_rpc,
 };
 
 use crate::views;
@@ -68,9 +68,7 @@ pub(crate) struct Retention {
 pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     match command {
         Command::List => {
-            let response = connection
-                .call(console_rpc::ListLogGroups, &ListLogGroupsRequest {})
-                .await?;
+            let response = connection.get(console_rpc::ListLogGroups).await?;
             connection.show(&response, |response| {
                 let archive = response
                     .archive

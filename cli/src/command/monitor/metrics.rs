@@ -9,7 +9,7 @@ use roadstead_base::error::Error;
 use roadstead_base::output::grid::grid;
 use roadstead_base::spelling::closest;
 use roadstead_client::proto::console::{
-    ListMetricNamesRequest, ListMetricNamesResponse, MetricName, QueryMetricsRequest, metrics_rpc,
+    ListMetricNamesResponse, MetricName, QueryMetricsRequest, metrics_rpc,
 };
 
 use crate::command::deploy::service;
@@ -223,9 +223,7 @@ async fn show(
 }
 
 async fn list(connection: &Connection) -> Result<ListMetricNamesResponse, Error> {
-    connection
-        .call(metrics_rpc::ListMetricNames, &ListMetricNamesRequest {})
-        .await
+    connection.get(metrics_rpc::ListMetricNames).await
 }
 
 /// Rejects a word that is close to a known metric. Other unknown names pass, because only metrics with recent samples are known.

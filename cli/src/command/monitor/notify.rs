@@ -8,8 +8,7 @@ use roadstead_base::error::Error;
 use roadstead_base::input::secret_argument;
 use roadstead_base::output::grid::time;
 use roadstead_client::proto::console::{
-    ChannelRequest, DescribeNotificationsRequest, PutChannelRequest, PutSilenceRequest,
-    notifications_rpc,
+    ChannelRequest, PutChannelRequest, PutSilenceRequest, notifications_rpc,
 };
 use roadstead_core::state::document::notification::ChannelKind;
 
@@ -124,22 +123,17 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
     match command {
         Command::Add(add) => {
             let request = add.request()?;
-            connection.show(
-                &connection
-                    .call(notifications_rpc::PutChannel, &request)
-                    .await?,
-                output::added,
-            )
+            let response = connection
+                .call(notifications_rpc::PutChannel, &request)
+                .await?;
+            connection.show(&response, output::added)
         }
-        Command::List => connection.show(
-            &connection
-                .call(
-                    notifications_rpc::DescribeNotifications,
-                    &DescribeNotificationsRequest {},
-                )
-                .await?,
-            output::overview,
-        ),
+        Command::List => {
+            let response = connection
+                .get(notifications_rpc::DescribeNotifications)
+                .await?;
+            connection.show(&response, output::overview)
+        }
         Command::Test { name } => {
             let request = ChannelRequest { name };
             let response = connection

@@ -6,7 +6,7 @@ use roadstead_base::error::Error;
 use roadstead_base::input;
 use roadstead_client::proto::console::{
     DeleteScheduleRequest, GetScheduleRequest, ListSchedulesRequest, PauseScheduleRequest,
-    PutScheduleRequest, RunScheduleRequest, schedules_rpc,
+    PutScheduleRequest, RunScheduleRequest, Schedule, schedules_rpc,
 };
 use roadstead_client::proto::ecs::{ContainerOverride, RunTaskRequest};
 use roadstead_compose::crontab;
@@ -126,14 +126,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
             connection.show(&response, |response| view::schedules(&response.schedules))
         }
         Command::Describe(Name { name }) => {
-            let request = GetScheduleRequest {
-                cluster,
-                name: Some(name),
-            };
-            let schedule = connection
-                .call(schedules_rpc::GetSchedule, &request)
-                .await?;
-            connection.show(&schedule, view::schedule)
+            connection.show(&get(connection, &name).await?, view::schedule)
         }
         Command::Pause(Name { name }) => pause(connection, name, true).await,
         Command::Resume(Name { name }) => pause(connection, name, false).await,
@@ -150,6 +143,14 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
             })
         }
     }
+}
+
+async fn get(connection: &Connection, name: &str) -> Result<Schedule, Error> {
+    let request = GetScheduleRequest {
+        cluster: connection.cluster.clone(),
+        name: Some(name.to_owned()),
+    };
+    connection.call(schedules_rpc::GetSchedule, &request).await
 }
 
 async fn run_now(
@@ -190,20 +191,12 @@ async fn awaited_container(
     schedule: &str,
     named: Option<&str>,
 ) -> Result<String, Error> {
-    let request = GetScheduleRequest {
-        cluster: connection.cluster.clone(),
-        name: Some(schedule.to_owned()),
-    };
-    let schedule = connection
-        .call(schedules_rpc::GetSchedule, &request)
-        .await?;
-    let run_task = schedule.run_task.unwrap_or_default();
-    let described = task_definition::describe(connection, run_task.task_definition()).await?;
-    let containers = described
-        .task_definition
-        .unwrap_or_default()
-        .container_definitions;
-    task_run::only_essential(&containers, named).map(str::to_owned)
+    let run_task = get(connection, schedule)
+        .await?
+        .run_task
+        .unwrap_or_default();
+    let definition = task_definition::get(connection, run_task.task_definition()).await?;
+    task_run::only_essential(&definition.container_definitions, named).map(str::to_owned)
 }
 
 async fn pause(connection: &Connection, name: String, paused: bool) -> Result<(), Error> {
@@ -243,12 +236,9 @@ async fn set(connection: &Connection, set: Set) -> Result<(), Error> {
         ..ContainerOverride::default()
     };
     if overrides != ContainerOverride::default() {
-        let described = task_definition::describe(connection, run_task.task_definition()).await?;
-        let containers = described
-            .task_definition
-            .unwrap_or_default()
-            .container_definitions;
-        let container = task_run::only_essential(&containers, set.container.as_deref())?;
+        let definition = task_definition::get(connection, run_task.task_definition()).await?;
+        let container =
+            task_run::only_essential(&definition.container_definitions, set.container.as_deref())?;
         task_run::set(&mut run_task, container, overrides);
     }
     let request = PutScheduleRequest {

@@ -102,10 +102,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
         }
         Command::Describe { certificate } => {
             let arn = name::certificate(connection, &certificate).await?;
-            let response = describe(connection, &arn).await?;
-            connection.show(&response, |response| {
-                views::certificate::detail(response.certificate.as_ref())
-            })
+            order::show(connection, &arn).await
         }
         Command::Delete { certificate } => {
             let request = DeleteCertificateRequest {

@@ -4,8 +4,7 @@ use clap::Subcommand;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
-    DeleteRecordRequest, DeleteZoneRequest, DnsRecord, ListZonesRequest, PutRecordRequest,
-    PutZoneRequest, dns_rpc,
+    DeleteRecordRequest, DeleteZoneRequest, DnsRecord, PutRecordRequest, PutZoneRequest, dns_rpc,
 };
 
 use crate::views;
@@ -98,10 +97,8 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
             let request = DeleteZoneRequest {
                 name: Some(zone.clone()),
             };
-            connection.show(
-                &connection.call(dns_rpc::DeleteZone, &request).await?,
-                |_| format!("zone {zone} is deleted"),
-            )
+            let response = connection.call(dns_rpc::DeleteZone, &request).await?;
+            connection.show(&response, |_| format!("zone {zone} is deleted"))
         }
         Command::Set(record) => {
             let done = format!("{} has {}", record.name, record.value);
@@ -117,10 +114,8 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
                 health_check: record.health_check,
             });
             let request = PutRecordRequest { record };
-            connection.show(
-                &connection.call(dns_rpc::PutRecord, &request).await?,
-                |_| done,
-            )
+            let response = connection.call(dns_rpc::PutRecord, &request).await?;
+            connection.show(&response, |_| done)
         }
         Command::Delete { name, value } => {
             let done = format!("removed {value} from {name}");
@@ -128,15 +123,11 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
                 name: Some(name),
                 value: Some(value),
             };
-            connection.show(
-                &connection.call(dns_rpc::DeleteRecord, &request).await?,
-                |_| done,
-            )
+            let response = connection.call(dns_rpc::DeleteRecord, &request).await?;
+            connection.show(&response, |_| done)
         }
         Command::List => connection.show(
-            &connection
-                .call(dns_rpc::ListZones, &ListZonesRequest {})
-                .await?,
+            &connection.get(dns_rpc::ListZones).await?,
             views::dns::zones,
         ),
     }

@@ -3,7 +3,7 @@
 use clap::Subcommand;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
-use roadstead_client::proto::console::{DescribeNetworkRequest, NetworkSettings, network_rpc};
+use roadstead_client::proto::console::{NetworkSettings, network_rpc};
 
 use crate::views;
 
@@ -50,11 +50,7 @@ pub(crate) struct Set {
 
 pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     let response = match command {
-        Command::Describe => {
-            connection
-                .call(network_rpc::DescribeNetwork, &DescribeNetworkRequest {})
-                .await?
-        }
+        Command::Describe => connection.get(network_rpc::DescribeNetwork).await?,
         Command::Update(set) => {
             let settings = NetworkSettings {
                 mode: set.mode,

@@ -8,9 +8,7 @@ use std::net::SocketAddr;
 use clap::Subcommand;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
-use roadstead_client::proto::console::{
-    DescribeTrafficRequest, DescribeTrafficResponse, console_rpc,
-};
+use roadstead_client::proto::console::{DescribeTrafficResponse, console_rpc};
 use roadstead_client::proto::elb::{
     DeleteTargetGroupRequest, DescribeTargetGroupsRequest, DescribeTargetGroupsResponse,
     DescribeTargetHealthRequest, TargetHealthDescription, elb_rpc,
@@ -132,9 +130,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
             let mut response = connection
                 .call(elb_rpc::DescribeTargetHealth, &request)
                 .await?;
-            let traffic = connection
-                .call(console_rpc::DescribeTraffic, &DescribeTrafficRequest {})
-                .await?;
+            let traffic = connection.get(console_rpc::DescribeTraffic).await?;
             add_last_probes(&mut response.target_health_descriptions, &arn, traffic);
             connection.show(&response, |response| {
                 views::elb::target_health(&response.target_health_descriptions)

@@ -14,9 +14,7 @@ use roadstead_base::context::{self, Environment, Globals};
 use roadstead_base::error::Error;
 use roadstead_base::output::{self, Format};
 use roadstead_base::{config, logging, runtime};
-use roadstead_client::proto::console::{
-    DescribeTrafficRequest, DescribeTrafficResponse, console_rpc,
-};
+use roadstead_client::proto::console::console_rpc;
 use tokio::time::sleep_until;
 
 use rates::{CounterSample, Rates};
@@ -74,13 +72,9 @@ async fn refresh_loop(
 }
 
 async fn look(connection: &Connection) -> Result<CounterSample, Error> {
-    let DescribeTrafficResponse {
-        load_balancer_nodes,
-    } = connection
-        .call(console_rpc::DescribeTraffic, &DescribeTrafficRequest {})
-        .await?;
+    let traffic = connection.get(console_rpc::DescribeTraffic).await?;
     Ok(CounterSample {
         at: Instant::now(),
-        nodes: load_balancer_nodes,
+        nodes: traffic.load_balancer_nodes,
     })
 }

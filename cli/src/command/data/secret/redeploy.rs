@@ -20,10 +20,7 @@ pub(super) async fn updates(
         .into_iter()
         .filter(|service| service.status() == "ACTIVE")
     {
-        let definition = task_definition::describe(connection, service.task_definition())
-            .await?
-            .task_definition
-            .unwrap_or_default();
+        let definition = task_definition::get(connection, service.task_definition()).await?;
         if definition
             .container_definitions
             .iter()

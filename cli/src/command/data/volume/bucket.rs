@@ -2,7 +2,7 @@
 
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
-use roadstead_client::proto::console::{GetSnapshotBucketRequest, SnapshotBucket, volumes_rpc};
+use roadstead_client::proto::console::{SnapshotBucket, volumes_rpc};
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -46,11 +46,7 @@ pub(super) async fn run(
                 .call(volumes_rpc::PutSnapshotBucket, &wanted)
                 .await?
         }
-        None => {
-            connection
-                .call(volumes_rpc::GetSnapshotBucket, &GetSnapshotBucketRequest {})
-                .await?
-        }
+        None => connection.get(volumes_rpc::GetSnapshotBucket).await?,
     };
     connection.show(&bucket, |bucket| match &bucket.url {
         Some(url) => format!(

@@ -19,9 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
-use roadstead_client::proto::console::{
-    ListImagesRequest, ListRepositoriesRequest, PutRepositoryRequest, image_registry_rpc,
-};
+use roadstead_client::proto::console::{PutRepositoryRequest, image_registry_rpc};
 use roadstead_compose::convert::image_volumes::{self, DeclaredVolumes};
 use roadstead_compose::project::Project;
 use roadstead_compose::project::record::Record;
@@ -31,6 +29,7 @@ use self::bases::Bases;
 pub(super) use self::builder::Builder;
 use self::builder::Job;
 use super::colocation;
+use crate::command::data::repository;
 use crate::command::deploy::apply::record;
 
 const CONCURRENT_BUILDS: usize = 4;
@@ -224,12 +223,7 @@ fn layer_sources(record: &Record, repository: &str) -> Vec<String> {
 }
 
 async fn repositories(connection: &Connection) -> Result<BTreeSet<String>, Error> {
-    let response = connection
-        .call(
-            image_registry_rpc::ListRepositories,
-            &ListRepositoriesRequest {},
-        )
-        .await?;
+    let response = connection.get(image_registry_rpc::ListRepositories).await?;
     Ok(response
         .repositories
         .into_iter()
@@ -284,13 +278,7 @@ async fn find_digest(
     repository: &str,
     tag: &str,
 ) -> Result<Option<String>, Error> {
-    let request = ListImagesRequest {
-        repository: Some(repository.to_owned()),
-    };
-    let images = connection
-        .call(image_registry_rpc::ListImages, &request)
-        .await?
-        .images;
+    let images = repository::images(connection, repository).await?.images;
     Ok(images
         .into_iter()
         .find(|image| image.tags.iter().any(|known| known == tag))

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
-use roadstead_client::proto::console::{DescribeNetworkRequest, GetProjectResponse, network_rpc};
+use roadstead_client::proto::console::{GetProjectResponse, network_rpc};
 use roadstead_client::proto::ecs::{ContainerInstance, TaskDefinition};
 use roadstead_compose::convert::{self, Context};
 use roadstead_core::state::task_definition::may_hold_data;
@@ -77,9 +77,7 @@ async fn add_from_cluster(
 
 /// The task network lists the hosts of all clusters, and a viewer of any cluster can read it.
 async fn may_be_any_host(connection: &Connection) -> Result<bool, Error> {
-    let network = connection
-        .call(network_rpc::DescribeNetwork, &DescribeNetworkRequest {})
-        .await;
+    let network = connection.get(network_rpc::DescribeNetwork).await;
     let hosts = unless_denied(network)?.hosts;
     let names = hosts.iter().filter_map(|host| host.host_name.as_deref());
     Ok(may_include_this_machine(&Vec::from_iter(names)))

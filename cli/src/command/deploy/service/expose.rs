@@ -170,12 +170,8 @@ async fn target(
         .cloned()
         .collect();
     if found.is_empty() {
-        let described = task_definition::describe(connection, service.task_definition()).await?;
-        for container in described
-            .task_definition
-            .unwrap_or_default()
-            .container_definitions
-        {
+        let definition = task_definition::get(connection, service.task_definition()).await?;
+        for container in definition.container_definitions {
             let ports = container
                 .port_mappings
                 .iter()

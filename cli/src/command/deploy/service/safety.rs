@@ -51,13 +51,9 @@ pub(in crate::command) async fn suggest_stop_first(
     // The hint is optional, so a failed request leaves the error as it is.
     if error.to_string().contains("container in task exited")
         && let Ok(service) = find(connection, name).await
-        && let Ok(response) = task_definition::describe(connection, service.task_definition()).await
+        && let Ok(definition) = task_definition::get(connection, service.task_definition()).await
     {
-        return with_stop_first(
-            error,
-            &service,
-            &response.task_definition.unwrap_or_default(),
-        );
+        return with_stop_first(error, &service, &definition);
     }
     error
 }

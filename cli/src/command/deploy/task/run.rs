@@ -184,8 +184,7 @@ async fn describe(
         return Ok(definition);
     }
 
-    let response = task_definition::describe(connection, request.task_definition()).await?;
-    Ok(response.task_definition.unwrap_or_default())
+    task_definition::get(connection, request.task_definition()).await
 }
 
 /// Returns a task definition that runs these images.

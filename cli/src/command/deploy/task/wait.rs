@@ -75,12 +75,8 @@ pub(crate) async fn main_container(connection: &Connection, id: &str) -> Result<
         .tasks
         .pop()
         .ok_or(Error::Failures(described.failures))?;
-    let definition = task_definition::describe(connection, task.task_definition_arn())
-        .await?
-        .task_definition;
-    let containers = definition
-        .into_iter()
-        .flat_map(|definition| definition.container_definitions);
+    let definition = task_definition::get(connection, task.task_definition_arn()).await?;
+    let containers = definition.container_definitions.into_iter();
     let main = containers.min_by_key(|container| {
         // Higher codes come from the signals that stop the other containers.
         let has_failed = matches!(stage(&task, container.name()), Stage::Ended(Some(1..128)));

@@ -11,8 +11,7 @@ use roadstead_base::connection::Connection;
 use roadstead_base::context::{self, Environment};
 use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
-    CreateBackupRequest, DescribeControlPlaneRequest, PutBackupScheduleRequest, RecoveryStatus,
-    backups_rpc, console_rpc,
+    CreateBackupRequest, PutBackupScheduleRequest, RecoveryStatus, backups_rpc, console_rpc,
 };
 use serde_json::json;
 
@@ -38,10 +37,7 @@ pub(super) async fn run(connection: &Connection, yes: bool) -> Result<(), Error>
 
 /// Returns `None` for a server of 0.5.0.
 async fn describe(connection: &Connection) -> Result<Option<RecoveryStatus>, Error> {
-    let request = DescribeControlPlaneRequest {};
-    let status = connection
-        .call(console_rpc::DescribeControlPlane, &request)
-        .await?;
+    let status = connection.get(console_rpc::DescribeControlPlane).await?;
     Ok(status.recovery)
 }
 

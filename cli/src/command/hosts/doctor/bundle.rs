@@ -12,10 +12,7 @@ use std::path::Path;
 use anyhow::Context as _;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
-use roadstead_client::proto::console::{
-    DescribeControlPlaneRequest, DescribeNetworkRequest, DiagnoseRequest, console_rpc, hosts_rpc,
-    network_rpc,
-};
+use roadstead_client::proto::console::{console_rpc, hosts_rpc, network_rpc};
 use roadstead_client::proto::ecs::Service;
 use serde_json::{Value, json};
 
@@ -54,18 +51,9 @@ const OMITTED: &str = "(omitted)";
 const MAX_TASKS: usize = 5000;
 
 pub(super) async fn write(connection: &Connection, path: &Path) -> Result<(), Error> {
-    let report = connection
-        .call(hosts_rpc::Diagnose, &DiagnoseRequest {})
-        .await;
-    let status = connection
-        .call(
-            console_rpc::DescribeControlPlane,
-            &DescribeControlPlaneRequest {},
-        )
-        .await;
-    let network = connection
-        .call(network_rpc::DescribeNetwork, &DescribeNetworkRequest {})
-        .await;
+    let report = connection.get(hosts_rpc::Diagnose).await;
+    let status = connection.get(console_rpc::DescribeControlPlane).await;
+    let network = connection.get(network_rpc::DescribeNetwork).await;
     let mut bundle = json!({
         "client": {"version": env!("CARGO_PKG_VERSION"), "kernel": std::env::consts::OS, "architecture": std::env::consts::ARCH},
         "doctor": part("the findings", report.map(|report| json!(report))),

@@ -3,9 +3,7 @@
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::Endpoint;
-use roadstead_client::proto::console::{
-    DescribeControlPlaneRequest, InspectHostsRequest, console_rpc,
-};
+use roadstead_client::proto::console::console_rpc;
 
 use super::facts::Authorities;
 use super::install::Installer;
@@ -64,12 +62,7 @@ pub(super) async fn run(args: &Args, connection: &Connection) -> Result<(), Erro
 }
 
 async fn describe_target(connection: &Connection) -> Result<Target, Error> {
-    let status = connection
-        .call(
-            console_rpc::DescribeControlPlane,
-            &DescribeControlPlaneRequest {},
-        )
-        .await?;
+    let status = connection.get(console_rpc::DescribeControlPlane).await?;
     // A server that is down must not prevent you from adding its replacement.
     let healthy = status
         .members
@@ -83,7 +76,7 @@ async fn describe_target(connection: &Connection) -> Result<Target, Error> {
             "this control plane has no server that other hosts can reach; create one with `ctl cluster bootstrap`".to_owned(),
         ));
     };
-    let roles = role_reports::inspect(connection, InspectHostsRequest::default()).await?;
+    let roles = role_reports::all(connection).await?;
     let version = roles
         .into_iter()
         .filter(|role| role.role() == "server")

@@ -7,8 +7,8 @@ use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::input;
 use roadstead_client::proto::acm::{
-    Account, DescribeAccountRequest, RegisterAccountRequest, RenewCertificateRequest,
-    RequestCertificateRequest, acm_rpc, acme_rpc,
+    Account, RegisterAccountRequest, RenewCertificateRequest, RequestCertificateRequest, acm_rpc,
+    acme_rpc,
 };
 
 use super::describe;
@@ -87,17 +87,13 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 agree_to_terms: Some(agree_to_terms),
                 ca_bundle: ca_bundle.as_deref().map(input::read_text).transpose()?,
             };
-            connection.show(
-                &connection.call(acme_rpc::RegisterAccount, &request).await?,
-                view,
-            )
+            let account = connection.call(acme_rpc::RegisterAccount, &request).await?;
+            connection.show(&account, view)
         }
-        Command::Account => connection.show(
-            &connection
-                .call(acme_rpc::DescribeAccount, &DescribeAccountRequest {})
-                .await?,
-            view,
-        ),
+        Command::Account => {
+            let account = connection.get(acme_rpc::DescribeAccount).await?;
+            connection.show(&account, view)
+        }
         Command::Request { names, no_wait } => {
             let arn = request(connection, &names).await?;
             if !no_wait {
@@ -191,7 +187,7 @@ fn hint(failure: &str) -> String {
     }
 }
 
-async fn show(connection: &Connection, arn: &str) -> Result<(), Error> {
+pub(super) async fn show(connection: &Connection, arn: &str) -> Result<(), Error> {
     connection.show(&describe(connection, arn).await?, |response| {
         views::certificate::detail(response.certificate.as_ref())
     })

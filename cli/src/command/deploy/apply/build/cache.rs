@@ -5,12 +5,12 @@
 
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
-use roadstead_client::proto::console::{ListImagesRequest, image_registry_rpc};
 use roadstead_compose::project::Build;
 use roadstead_compose::project::record::Record;
 
 use super::builder::{Builder, stdout};
 use crate::command::data::registry::{login, oci};
+use crate::command::data::repository;
 
 /// For the repositories of Podman and Buildah, which add an image for each step that they run.
 const LIFECYCLE_POLICY: &str = r#"{"rules": [{"rulePriority": 1, "action": {"type": "expire"},
@@ -77,11 +77,8 @@ async fn source(connection: &Connection, builder: Builder, repository: &str) -> 
         Builder::Docker => repository.to_owned(),
         Builder::Podman | Builder::Buildah => format!("{repository}/cache"),
     };
-    let request = ListImagesRequest {
-        repository: Some(name.clone()),
-    };
-    let listed = connection.call(image_registry_rpc::ListImages, &request);
-    let newest = listed.await.ok()?.images.into_iter().next()?;
+    let listed = repository::images(connection, &name).await.ok()?;
+    let newest = listed.images.into_iter().next()?;
     Some(match builder {
         Builder::Docker => format!("{name}@{}", newest.digest()),
         Builder::Podman | Builder::Buildah => name,

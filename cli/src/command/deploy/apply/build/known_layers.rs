@@ -7,11 +7,12 @@ use std::collections::BTreeMap;
 use futures_util::TryStreamExt as _;
 use futures_util::future::join_all;
 use roadstead_base::connection::Connection;
-use roadstead_client::proto::console::{ListImagesRequest, RegistryLogin, image_registry_rpc};
+use roadstead_client::proto::console::RegistryLogin;
 use roadstead_client::registry::RemoteRepository;
 use serde::{Deserialize, Serialize};
 
 use crate::command::data::registry::oci;
+use crate::command::data::repository;
 
 /// For each repository.
 const NEWEST_IMAGES: usize = 3;
@@ -42,13 +43,7 @@ pub(super) async fn find(
     repositories: &[String],
 ) -> KnownLayers {
     let search = async |name: &String| {
-        let request = ListImagesRequest {
-            repository: Some(name.clone()),
-        };
-        let listed = connection
-            .call(image_registry_rpc::ListImages, &request)
-            .await
-            .ok()?;
+        let listed = repository::images(connection, name).await.ok()?;
         let repository = oci::repository(login, name).ok()?;
         let newest = listed.images.iter().take(NEWEST_IMAGES);
         let images = join_all(newest.map(|image| layers(&repository, image.digest()))).await;

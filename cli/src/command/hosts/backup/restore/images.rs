@@ -8,9 +8,7 @@ use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::grid::name_list;
 use roadstead_base::output::progress::byte_counter;
-use roadstead_client::proto::console::{
-    ListImagesRequest, ListRepositoriesRequest, PutRepositoryRequest, image_registry_rpc,
-};
+use roadstead_client::proto::console::{PutRepositoryRequest, image_registry_rpc};
 use roadstead_client::registry::{Manifest, RemoteRepository};
 use roadstead_core::ClusterState;
 use roadstead_core::state::document::repository::Repository;
@@ -21,6 +19,7 @@ use serde::Serialize;
 use super::spool::Spool;
 use super::{Restore, selection};
 use crate::command::data::registry::oci;
+use crate::command::data::repository;
 
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -106,12 +105,7 @@ async fn create_if_missing(
     state: &ClusterState,
     name: &str,
 ) -> Result<(), Error> {
-    let existing = connection
-        .call(
-            image_registry_rpc::ListRepositories,
-            &ListRepositoriesRequest {},
-        )
-        .await?;
+    let existing = connection.get(image_registry_rpc::ListRepositories).await?;
     if existing
         .repositories
         .iter()
@@ -153,12 +147,7 @@ async fn current_tags(
     connection: &Connection,
     repository: &str,
 ) -> Result<BTreeMap<String, String>, Error> {
-    let request = ListImagesRequest {
-        repository: Some(repository.to_owned()),
-    };
-    let listed = connection
-        .call(image_registry_rpc::ListImages, &request)
-        .await?;
+    let listed = repository::images(connection, repository).await?;
     let mut tags = BTreeMap::new();
     for image in &listed.images {
         tags.extend(

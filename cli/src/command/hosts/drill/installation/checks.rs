@@ -7,7 +7,7 @@ use anyhow::{Context as _, anyhow, ensure};
 use futures_util::{StreamExt as _, stream};
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
-use roadstead_client::proto::console::{InspectHostsRequest, RoleReport};
+use roadstead_client::proto::console::RoleReport;
 
 use super::Options;
 use super::ctl::Ctl;
@@ -69,7 +69,7 @@ impl<'a> Checks<'a> {
         ctl: &'a Ctl<'a>,
         options: &'a Options,
     ) -> Result<Self, Error> {
-        let roles = role_reports::inspect(connection, InspectHostsRequest::default()).await?;
+        let roles = role_reports::all(connection).await?;
         if let Some(trouble) = super::super::plan::trouble(&roles, &[]) {
             return Err(Error::InvalidInput(format!(
                 "a drill requires a healthy cluster; {trouble}"
@@ -150,7 +150,7 @@ impl<'a> Checks<'a> {
     async fn tasks(&mut self) -> anyhow::Result<String> {
         self.deploy("1").await?;
         let active = instance::arns(self.connection, Some("ACTIVE".to_owned())).await?;
-        let roles = role_reports::inspect(self.connection, InspectHostsRequest::default()).await?;
+        let roles = role_reports::all(self.connection).await?;
         let hosts = roles
             .into_iter()
             .filter(|role| active.iter().any(|arn| last_part(arn) == role.id()));
