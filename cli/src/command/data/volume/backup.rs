@@ -2,7 +2,8 @@
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
-use std::io::{self, IsTerminal as _, Read, Write};
+use std::io::{self, IsTerminal as _, Read};
+use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
 
 use flate2::Compression;
@@ -87,7 +88,15 @@ async fn write_to_end(connection: &Connection, backup: Backup) -> Result<(), Err
     let opened = stream::open_without_task(connection, purpose).await?;
     let compressed = is_compressed(&file);
     let to = destination.open().map_err(|error| about(&file, &error))?;
-    let taken = archive::take(opened, move |archive| write(archive, to, compressed));
+    let is_draft = matches!(destination, Destination::File(..));
+    let taken = archive::take(opened, move |archive| {
+        let bytes = write(archive, &to, compressed)?;
+        // A pipe or a device may not support syncing.
+        if is_draft {
+            to.sync_all()?;
+        }
+        Ok(bytes)
+    });
     let bytes = taken.await?;
     match destination {
         Destination::Stdout => return Ok(()),
@@ -140,43 +149,13 @@ impl Destination {
         Ok(Self::File(draft, path))
     }
 
-    /// Returns a sink for the writer thread.
-    fn open(&self) -> io::Result<Box<dyn Sink>> {
-        Ok(match self {
-            Self::File(draft, _) => Box::new(draft.as_file().try_clone()?),
-            Self::Stream(file) => Box::new(Unsynced(file.try_clone()?)),
-            Self::Stdout => Box::new(Unsynced(io::stdout())),
-        })
-    }
-}
-
-/// An archive writer. `keep` makes the data durable where possible.
-trait Sink: Write + Send {
-    fn keep(&mut self) -> io::Result<()>;
-}
-
-impl Sink for File {
-    fn keep(&mut self) -> io::Result<()> {
-        self.sync_all()
-    }
-}
-
-/// A sink that is flushed but not synced, such as a pipe.
-struct Unsynced<W>(W);
-
-impl<W: Write> Write for Unsynced<W> {
-    fn write(&mut self, data: &[u8]) -> io::Result<usize> {
-        self.0.write(data)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.0.flush()
-    }
-}
-
-impl<W: Write + Send> Sink for Unsynced<W> {
-    fn keep(&mut self) -> io::Result<()> {
-        self.0.flush()
+    /// Returns a handle for the writer thread. The draft stays here, so that an interruption deletes it.
+    fn open(&self) -> io::Result<File> {
+        match self {
+            Self::File(draft, _) => draft.as_file().try_clone(),
+            Self::Stream(file) => file.try_clone(),
+            Self::Stdout => io::stdout().as_fd().try_clone_to_owned().map(File::from),
+        }
     }
 }
 
@@ -190,7 +169,7 @@ fn about(file: &Path, error: &io::Error) -> Error {
     Error::InvalidInput(format!("cannot write {file}: {error}"))
 }
 
-fn write(archive: impl Read, mut to: Box<dyn Sink>, compressed: bool) -> Result<u64, Error> {
+fn write(archive: impl Read, mut to: &File, compressed: bool) -> Result<u64, Error> {
     let mut archive = byte_counter("read").wrap_read(archive);
     let copied = if compressed {
         let mut encoder = GzEncoder::new(&mut to, Compression::default());
@@ -200,7 +179,7 @@ fn write(archive: impl Read, mut to: Box<dyn Sink>, compressed: bool) -> Result<
     } else {
         io::copy(&mut archive, &mut to)?
     };
-    to.keep()?;
+
     Ok(copied)
 }
 
