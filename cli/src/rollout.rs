@@ -189,7 +189,8 @@ pub(crate) async fn follow_primary(
     service: &Service,
     options: Watch,
 ) -> Result<(), Error> {
-    let (receipt, outcome) = watched(connection, &primary(service), options).await;
+    let never = Box::pin(std::future::pending());
+    let (receipt, outcome) = watch_until(connection, &primary(service), options, never).await;
     if connection.format == Format::Json {
         // Print one object even on failure, with the counts so far and the last known state.
         output::write_json(&receipt)?;
@@ -220,25 +221,11 @@ pub(crate) async fn follow_first(
     options: Watch,
 ) -> Result<(), Error> {
     let rollout = primary(service);
-    watched(connection, &rollout, options).await.1
+    let never = Box::pin(std::future::pending());
+    watch_until(connection, &rollout, options, never).await.1
 }
 
-/// Watches a rollout and returns its receipt and outcome. Text output shows both.
-async fn watched(
-    connection: &Connection,
-    rollout: &Rollout,
-    options: Watch,
-) -> (Receipt, Result<(), Error>) {
-    watch_until(
-        connection,
-        rollout,
-        options,
-        Box::pin(std::future::pending()),
-    )
-    .await
-}
-
-/// Like [`watched`], but returns early when `stop` completes.
+/// Watches a rollout until it ends or `stop` completes, and returns its receipt and outcome. Text output shows both.
 pub(crate) async fn watch_until(
     connection: &Connection,
     rollout: &Rollout,

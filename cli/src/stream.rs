@@ -20,7 +20,7 @@ pub(crate) const CHUNK: usize = 32 << 10;
 const QUEUE: usize = 4;
 
 /// The container that a stream connects to.
-#[derive(Debug, Clone)]
+#[derive(Debug, Default, Clone)]
 pub(crate) struct Target {
     pub(crate) task: String,
     /// Optional if the choice is unambiguous.
@@ -91,31 +91,10 @@ pub(crate) async fn open(
     target: &Target,
     wanted: Wanted,
 ) -> Result<Stream, Error> {
-    let (task, container) = (target.task.clone(), target.container.clone());
-    begin(connection, task, container.unwrap_or_default(), wanted).await
-}
-
-/// Opens a stream for a volume or an image.
-///
-/// # Errors
-/// Fails if the volume or image cannot be read or written.
-pub(crate) async fn open_without_task(
-    connection: &Connection,
-    wanted: Wanted,
-) -> Result<Stream, Error> {
-    begin(connection, String::new(), String::new(), wanted).await
-}
-
-async fn begin(
-    connection: &Connection,
-    task: String,
-    container: String,
-    wanted: Wanted,
-) -> Result<Stream, Error> {
     let open = Open {
         cluster: connection.cluster.clone().unwrap_or_default(),
-        task,
-        container,
+        task: target.task.clone(),
+        container: target.container.clone().unwrap_or_default(),
         purpose: Some(Purpose {
             purpose: Some(wanted),
         }),
@@ -145,6 +124,17 @@ async fn begin(
             Error::BrokeOff("the agent sent an unexpected message".to_owned()),
         ),
     }
+}
+
+/// Opens a stream for a volume or an image.
+///
+/// # Errors
+/// Fails if the volume or image cannot be read or written.
+pub(crate) async fn open_without_task(
+    connection: &Connection,
+    wanted: Wanted,
+) -> Result<Stream, Error> {
+    open(connection, &Target::default(), wanted).await
 }
 
 /// Converts a stream's final message into an error, if the operation failed.

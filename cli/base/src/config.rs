@@ -4,6 +4,7 @@
 //! before any socket is bound.
 
 use std::error::Error;
+use std::fmt::Display;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
@@ -64,6 +65,19 @@ pub enum ConfigError {
     },
     #[error("{key} is missing: set it with {by}")]
     Missing { key: &'static str, by: &'static str },
+}
+
+/// Returns the error for a setting's invalid value.
+pub fn invalid(
+    key: &'static str,
+    value: impl Display,
+    cause: impl Into<Box<dyn Error + Send + Sync>>,
+) -> ConfigError {
+    ConfigError::Value {
+        key,
+        value: value.to_string(),
+        cause: cause.into(),
+    }
 }
 
 /// Reads a TOML file.
@@ -138,11 +152,8 @@ where
     T: FromStr,
     T::Err: Into<Box<dyn Error + Send + Sync>>,
 {
-    text.parse().map_err(|cause: T::Err| ConfigError::Value {
-        key,
-        value: text.to_owned(),
-        cause: cause.into(),
-    })
+    text.parse()
+        .map_err(|cause: T::Err| invalid(key, text, cause))
 }
 
 /// Parses a duration such as `30s`. A bare number is seconds.
@@ -153,11 +164,8 @@ pub fn duration(key: &'static str, text: &str) -> Result<Duration, ConfigError> 
     if let Ok(seconds) = text.parse() {
         return Ok(Duration::from_secs(seconds));
     }
-    humantime::parse_duration(text).map_err(|_| ConfigError::Value {
-        key,
-        value: text.to_owned(),
-        cause: "expected a duration, such as 30s or 5m".into(),
-    })
+    humantime::parse_duration(text)
+        .map_err(|_| invalid(key, text, "expected a duration, such as 30s or 5m"))
 }
 
 /// Parses a percentage such as `25%` or `25`.
@@ -168,11 +176,7 @@ pub fn percent(key: &'static str, text: &str) -> Result<u8, ConfigError> {
     let number = text.trim_end_matches('%').trim().parse().ok();
     number
         .filter(|number| (1..=100).contains(number))
-        .ok_or_else(|| ConfigError::Value {
-            key,
-            value: text.to_owned(),
-            cause: "expected 1% to 100%".into(),
-        })
+        .ok_or_else(|| invalid(key, text, "expected 1% to 100%"))
 }
 
 /// Parses a flag in seconds: `30`, or a duration such as `30s`.
@@ -193,10 +197,12 @@ pub fn whole_seconds(key: &'static str, text: &str) -> Result<i32, ConfigError> 
     let duration = duration(key, text)?;
     let seconds = i32::try_from(duration.as_secs()).ok();
     let seconds = seconds.filter(|_| duration.subsec_nanos() == 0);
-    seconds.ok_or_else(|| ConfigError::Value {
-        key,
-        value: text.to_owned(),
-        cause: "expected whole seconds, such as 10s, up to 2147483647s".into(),
+    seconds.ok_or_else(|| {
+        invalid(
+            key,
+            text,
+            "expected whole seconds, such as 10s, up to 2147483647s",
+        )
     })
 }
 
@@ -209,11 +215,7 @@ pub fn bytes(key: &'static str, text: &str) -> Result<u64, ConfigError> {
         .short_units(UnitSystem::Iec)
         .parse(text);
     size.map(|size| size.as_u64())
-        .map_err(|cause| ConfigError::Value {
-            key,
-            value: text.to_owned(),
-            cause: cause.into(),
-        })
+        .map_err(|cause| invalid(key, text, cause))
 }
 
 /// The setting `account` of each command that can create a control plane.
@@ -234,13 +236,9 @@ impl AccountFlag {
     /// Fails unless it has twelve digits.
     pub fn twelve_digits(&self) -> Result<Option<String>, ConfigError> {
         match &self.account {
-            Some(id) if id.len() != 12 || !id.bytes().all(|byte| byte.is_ascii_digit()) => {
-                Err(ConfigError::Value {
-                    key: "account",
-                    value: id.clone(),
-                    cause: "an account ID must have twelve digits".into(),
-                })
-            }
+            Some(id) if id.len() != 12 || !id.bytes().all(|byte| byte.is_ascii_digit()) => Err(
+                invalid("account", id, "an account ID must have twelve digits"),
+            ),
             account => Ok(account.clone()),
         }
     }
@@ -252,13 +250,13 @@ impl AccountFlag {
 /// Fails unless it is an IP address and a port.
 pub fn ec2_metadata(text: Option<&str>) -> Result<Option<roadstead_aws::Metadata>, ConfigError> {
     let parse = |text: &str| {
-        text.parse()
-            .map(roadstead_aws::Metadata)
-            .map_err(|_| ConfigError::Value {
-                key: "ec2_metadata",
-                value: text.to_owned(),
-                cause: "expected an IP address and a port, such as 169.254.169.254:80".into(),
-            })
+        text.parse().map(roadstead_aws::Metadata).map_err(|_| {
+            invalid(
+                "ec2_metadata",
+                text,
+                "expected an IP address and a port, such as 169.254.169.254:80",
+            )
+        })
     };
     text.map(parse).transpose()
 }

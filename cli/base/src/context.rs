@@ -124,7 +124,8 @@ pub fn file_path(environment: &Environment) -> Result<(PathBuf, bool), ConfigErr
     };
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
     if !(1..=64).contains(&region.len()) || !region.bytes().all(allowed) {
-        return Err(bad_region(
+        return Err(config::invalid(
+            "region",
             region,
             "it must have 1 to 64 letters, digits or hyphens",
         ));
@@ -138,14 +139,6 @@ pub fn file_path(environment: &Environment) -> Result<(PathBuf, bool), ConfigErr
 /// Returns the folder with the context files of regions.
 pub fn regions_directory(environment: &Environment) -> Result<PathBuf, ConfigError> {
     Ok(usual_path(environment)?.0.with_file_name("regions"))
-}
-
-fn bad_region(region: &str, why: &str) -> ConfigError {
-    ConfigError::Value {
-        key: "region",
-        value: region.to_owned(),
-        cause: why.into(),
-    }
 }
 
 /// Releases before 0.4.0 ignored `XDG_CONFIG_HOME`, so their directory stays in use until the other one exists.
@@ -185,7 +178,7 @@ pub fn find(globals: &Globals, environment: &Environment) -> Result<Context, Con
         if file.endpoints.is_empty() {
             let why =
                 "`ctl context list` shows the known regions, and `ctl join --region` adds one";
-            return Err(bad_region(region, why));
+            return Err(config::invalid("region", region, why));
         }
     }
     let (file, credentials) = match file_path(environment) {

@@ -99,6 +99,14 @@ pub enum Error {
 }
 
 impl Error {
+    /// Returns the error of a release that failed, which has the exit code of a failed rollout.
+    pub fn release_failed(message: String) -> Self {
+        Self::Ended {
+            code: 4,
+            failure: Some(message),
+        }
+    }
+
     /// Converts an error in the middle of a streamed response. Only a status created by the client has a source.
     pub fn from_stream(status: Status) -> Self {
         if std::error::Error::source(&status).is_some() && status.code() != Code::Unavailable {

@@ -67,10 +67,12 @@ impl Invitation {
             return self.join(Applicant::Agent(id));
         };
         let server: Endpoint = config::parse("server", &self.server)?;
-        let digest = join::decode_digest(authority.trim()).ok_or_else(|| ConfigError::Value {
-            key: "authority",
-            value: authority.clone(),
-            cause: "expected the digest that `ctl authority describe` shows".into(),
+        let digest = join::decode_digest(authority.trim()).ok_or_else(|| {
+            config::invalid(
+                "authority",
+                authority,
+                "expected the digest that `ctl authority describe` shows",
+            )
         })?;
         runtime::block_on(async {
             let signed = metadata
@@ -100,10 +102,8 @@ impl Invitation {
 
 fn read_token(path: &Path) -> Result<Token, Error> {
     let name = path.display().to_string();
-    let wrong = |cause: Box<dyn std::error::Error + Send + Sync>| ConfigError::Value {
-        key: "token_file",
-        value: name.clone(),
-        cause,
+    let wrong = |cause: Box<dyn std::error::Error + Send + Sync>| {
+        config::invalid("token_file", &name, cause)
     };
     let text =
         input::read_text_up_to(&name, MAX_TOKEN_BYTES).map_err(|cause| wrong(cause.into()))?;

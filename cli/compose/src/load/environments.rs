@@ -39,13 +39,8 @@ pub(super) fn declared(files: &[File]) -> Result<BTreeMap<String, Option<String>
             };
             for (name, settings) in entries {
                 let error = |message| {
-                    invalid(
-                        &file.name,
-                        vec![Problem::new(
-                            format!("{EXTENSION}.environments.{name:.40}"),
-                            message,
-                        )],
-                    )
+                    let path = format!("{EXTENSION}.environments.{name:.40}");
+                    invalid(&file.name, vec![Problem::new(path, message)])
                 };
                 let cluster = untag(settings)
                     .1

@@ -205,10 +205,8 @@ impl Loader {
         inheritance: &mut Inheritance,
     ) -> Result<Value, Error> {
         let error = |message: String| {
-            invalid(
-                file,
-                vec![Problem::new(format!("services.{name}.extends"), message)],
-            )
+            let problem = Problem::new(format!("services.{name}.extends"), message);
+            invalid(file, vec![problem])
         };
         let mut service = document["services"][name].clone();
         self.state.charge(merge::size(&service)).map_err(error)?;

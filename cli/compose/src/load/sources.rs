@@ -127,10 +127,7 @@ pub fn find(options: &Options) -> Result<Option<Sources>, Error> {
 
 fn read(options: &Options) -> Result<Option<Sources>, Error> {
     let working_dir = canonical(&Path::new(".").join(&options.working_dir))?;
-    let mut state = State {
-        allow_missing: true,
-        ..State::default()
-    };
+    let mut state = State::lenient();
     let mut environment = options.environment.clone();
     let mut files = options.files.clone();
     let mut env_files = Vec::new();
@@ -253,10 +250,7 @@ impl Sources {
         let removed = shell.extract_if(.., |name, value| is_from_production(name, value));
         self.withheld.extend(removed.map(|(name, _)| name));
 
-        let mut state = State {
-            allow_missing: true,
-            ..State::default()
-        };
+        let mut state = State::lenient();
         self.environment.clone_from(shell);
         self.env_files.iter().try_for_each(|group| {
             environment::add_defaults(&mut self.environment, group, &mut state)

@@ -29,6 +29,14 @@ pub(super) struct State {
 }
 
 impl State {
+    /// Returns a state in which a required variable may be missing.
+    pub(super) fn lenient() -> Self {
+        Self {
+            allow_missing: true,
+            ..Self::default()
+        }
+    }
+
     /// Counts bytes towards the size limit.
     pub(super) fn charge(&mut self, bytes: usize) -> Result<(), String> {
         self.bytes = self.bytes.saturating_add(bytes);

@@ -14,10 +14,6 @@ pub struct Record {
 }
 
 impl Record {
-    pub fn stored(&self) -> Option<&console::Project> {
-        self.stored.as_ref()
-    }
-
     /// Returns the names of the stored secret variables.
     pub fn variables(&self) -> impl Iterator<Item = &str> {
         let prefix =

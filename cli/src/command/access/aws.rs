@@ -99,9 +99,7 @@ pub(crate) async fn endpoint(connection: &Connection) -> Result<(String, AwsEndp
 }
 
 pub(crate) async fn run(command: &Command, connection: &Connection) -> Result<(), Error> {
-    match command {
-        Command::Env => {}
-    }
+    let Command::Env = command;
     let (url, endpoint) = endpoint(connection).await?;
     let control_plane_id = endpoint.control_plane_id();
     let bundle = connection

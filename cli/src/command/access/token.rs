@@ -85,9 +85,5 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
 
 fn seconds(text: &str) -> Result<i32, ConfigError> {
     let valid: Duration = config::duration("valid", text)?;
-    i32::try_from(valid.as_secs()).map_err(|cause| ConfigError::Value {
-        key: "valid",
-        value: text.to_owned(),
-        cause: cause.into(),
-    })
+    i32::try_from(valid.as_secs()).map_err(|cause| config::invalid("valid", text, cause))
 }

@@ -249,11 +249,8 @@ async fn release(
     let is_brief = project.is_up && !flags.follow.verbose && !flags.dry_run;
     let only_stores = request.variables.is_some();
     let (plan, mut release) = Box::pin(submit::run(connection, request, flags, is_brief)).await?;
-    let mut follower = Follower {
-        connection,
-        watch: flags.follow.watch()?.map(|watch| watch.brief(is_brief)),
-        rollouts: Vec::new(),
-    };
+    let watch = flags.follow.watch()?.map(|watch| watch.brief(is_brief));
+    let mut follower = Follower::new(connection, watch);
     let outcome = if flags.dry_run || only_stores && release.is_none() {
         Ok(Vec::new())
     } else {

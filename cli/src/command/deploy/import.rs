@@ -236,10 +236,6 @@ fn print(file: &Path, project: &Project, report: &Report, format: Format) -> Res
     }
 }
 
-fn progress(message: &str) {
-    eprintln!("{message}");
-}
-
 /// Returns whether a request created its resource, or `false` if the resource already existed.
 fn created<T>(result: Result<T, Error>) -> anyhow::Result<bool> {
     match result {

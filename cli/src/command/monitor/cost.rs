@@ -117,7 +117,7 @@ async fn apply(
         )));
     };
     let current = task_definition::describe(connection, proposal.task_definition()).await?;
-    let copy = sized(service::revision::with_images(current, &[])?, &proposal);
+    let copy = sized(service::revision::copy(current), &proposal);
     let mut transaction = Transaction::default();
     let request = UpdateServiceRequest {
         cluster: connection.cluster.clone(),

@@ -33,10 +33,7 @@ impl Sources {
                 &self.folder.join(default_env_file(&self.options)),
                 entries.clone(),
             )];
-            let mut state = State {
-                allow_missing: true,
-                ..State::default()
-            };
+            let mut state = State::lenient();
             environment::add_defaults(&mut self.environment, &file, &mut state)?;
             self.stored_env_file = file;
         }
@@ -196,14 +193,7 @@ impl Sources {
             Ok(pass) => provided(pass),
             Err(_) if self.recipes.is_empty() => Variables::new(),
             Err(_) => {
-                let lenient = self.pass(
-                    overrides,
-                    boundary,
-                    State {
-                        allow_missing: true,
-                        ..State::default()
-                    },
-                );
+                let lenient = self.pass(overrides, boundary, State::lenient());
                 lenient.as_ref().map_or_else(|_| Variables::new(), provided)
             }
         };

@@ -38,7 +38,15 @@ pub(super) struct Follower<'a> {
     pub(super) rollouts: Vec<Followed>,
 }
 
-impl Follower<'_> {
+impl<'a> Follower<'a> {
+    pub(super) fn new(connection: &'a Connection, watch: Option<Watch>) -> Self {
+        Self {
+            connection,
+            watch,
+            rollouts: Vec::new(),
+        }
+    }
+
     /// Follows a release, and keeps `release` up to date.
     pub(super) async fn release(&mut self, release: &mut Release) -> Result<(), Error> {
         let message = format!("stopped watching; {}", outcome::continues(release));

@@ -63,10 +63,7 @@ pub(super) async fn judge(connection: &Connection, release: &Release) -> Result<
             title(release),
             release.number() + 1
         );
-        return Err(Error::Ended {
-            code: 4,
-            failure: Some(message),
-        });
+        return Err(Error::release_failed(message));
     }
     let Some(failure) = release.failures.first() else {
         return Ok(());
@@ -188,8 +185,5 @@ fn error(release: &Release, failure: &ReleaseFailure) -> Error {
             "rollout of service {name} failed: {reason}\nhint: run `ctl why {name}` or `ctl logs {name}` for the cause"
         ),
     };
-    Error::Ended {
-        code: 4,
-        failure: Some(message),
-    }
+    Error::release_failed(message)
 }

@@ -229,7 +229,7 @@ impl Deployed {
 
         let connection = &target.connection;
         let mut record = record::fetch(connection, Some(target.name.clone())).await?;
-        target.check_kind(record.stored())?;
+        target.check_kind(record.stored.as_ref())?;
 
         let stored = configuration::fetch(&target).await?;
         let mut inherited = stored.secret_variables.clone();
@@ -247,7 +247,7 @@ impl Deployed {
         }
         if target.preview.is_some() {
             let base = other_record(&target, &target.base).await?;
-            if let Some(project) = base.stored().and_then(|stored| stored.preview_of.as_ref()) {
+            if let Some(project) = base.stored.as_ref().and_then(|own| own.preview_of.as_ref()) {
                 return Err(Error::InvalidInput(format!(
                     "{} is a preview of {project}; choose another name",
                     target.base

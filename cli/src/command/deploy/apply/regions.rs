@@ -83,10 +83,8 @@ async fn apply_and_watch(
     if apply.flags.dry_run {
         return Ok(());
     }
-    // The same exit code as a failed rollout.
-    let worse = |why: String| Error::Ended {
-        code: 4,
-        failure: Some(format!("region {region} degraded after the change: {why}")),
+    let worse = |why: String| {
+        Error::release_failed(format!("region {region} degraded after the change: {why}"))
     };
     if let Some(rollout) = rollouts.iter().find(|rollout| rollout.receipt.is_worse()) {
         return Err(worse(format!(

@@ -86,10 +86,7 @@ async fn expect_no_outage(connection: &Connection, project: &str) -> Result<(), 
             let message = format!(
                 "{name} is still down after the rollback: {reason}\nhint: run `ctl why {name}`, or deploy a file that worked"
             );
-            return Err(Error::Ended {
-                code: 4,
-                failure: Some(message),
-            });
+            return Err(Error::release_failed(message));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }

@@ -156,11 +156,7 @@ pub(in crate::command) async fn restart(
         .map(|watch| watch.brief(!restart.follow.verbose));
     let services = project.update(&updates).await?;
 
-    let mut follower = Follower {
-        connection,
-        watch,
-        rollouts: Vec::new(),
-    };
+    let mut follower = Follower::new(connection, watch);
     let outcome = follower.deployments(&services).await;
     match (connection.format, watch) {
         (output::Format::Json, _) => output::write_json(&json!({"rollouts": follower.rollouts}))?,

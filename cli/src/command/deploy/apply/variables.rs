@@ -84,15 +84,7 @@ pub(in crate::command) async fn run(connection: &Connection, env: Env) -> Result
         } => {
             target.announce("changing variables of");
             let set = values(variables, secret)?;
-            Box::pin(change(
-                &target,
-                VariableChanges {
-                    set,
-                    ..Default::default()
-                },
-                options,
-            ))
-            .await
+            Box::pin(change(&target, set, Vec::new(), options)).await
         }
         Command::Unset { names, options } => {
             if let Some((name, _)) = names.iter().find_map(|name| name.split_once('=')) {
@@ -101,15 +93,7 @@ pub(in crate::command) async fn run(connection: &Connection, env: Env) -> Result
                 )));
             }
             target.announce("changing variables of");
-            Box::pin(change(
-                &target,
-                VariableChanges {
-                    unset: names,
-                    ..Default::default()
-                },
-                options,
-            ))
-            .await
+            Box::pin(change(&target, Vec::new(), names, options)).await
         }
     }
 }
@@ -151,7 +135,12 @@ fn values(arguments: Vec<String>, is_secret: bool) -> Result<Vec<VariableValue>,
     arguments.into_iter().map(read).collect()
 }
 
-async fn change(target: &Target, changes: VariableChanges, options: Options) -> Result<(), Error> {
+async fn change(
+    target: &Target,
+    set: Vec<VariableValue>,
+    unset: Vec<String>,
+    options: Options,
+) -> Result<(), Error> {
     target.require_configuration(&target.name).await?;
     if target.describe().await?.project.is_none() && target.preview.is_some() {
         return Err(Error::InvalidInput(target.not_running().await));
@@ -168,7 +157,8 @@ async fn change(target: &Target, changes: VariableChanges, options: Options) -> 
         variables: Some(VariableChanges {
             project: Some(target.name.clone()),
             environment_of: is_environment.then(|| target.production.clone()),
-            ..changes
+            set,
+            unset,
         }),
         ..flags.request(&target.connection)?
     };
@@ -227,11 +217,7 @@ pub(crate) async fn release_secret(
     users
         .iter()
         .for_each(|update| eprintln!("redeploying service {}", update.service()));
-    let mut follower = Follower {
-        connection,
-        watch: Some(Watch::ROTATION),
-        rollouts: Vec::new(),
-    };
+    let mut follower = Follower::new(connection, Some(Watch::ROTATION));
     if let Some(release) = &mut submitted.release {
         follower.release(release).await?;
     }

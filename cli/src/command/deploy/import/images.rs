@@ -13,7 +13,7 @@ use roadstead_client::registry::{Manifest, RemoteRepository};
 use serde_json::{Value as Json, json};
 
 use super::convert::Project;
-use super::{Report, created, items, progress, text};
+use super::{Report, created, items, text};
 use crate::command::data::registry::oci;
 
 const MAX_INDEX_DEPTH: usize = 3;
@@ -71,7 +71,7 @@ async fn copy(
     let Some(path) = image.strip_prefix(&format!("{}/", registry.authority())) else {
         return Ok(None);
     };
-    progress(&format!("copying image {image}"));
+    eprintln!("copying image {image}");
     let (name, reference) = split(path);
     let client = aws
         .settings()
@@ -159,7 +159,7 @@ async fn transfer(
             continue;
         }
         let size = descriptor["size"].as_u64().context("a blob has no size")?;
-        progress(&format!("  {digest:.19} ({} KiB)", size.div_ceil(1024)));
+        eprintln!("  {digest:.19} ({} KiB)", size.div_ceil(1024));
         destination.copy_blob(source, digest, size).await?;
     }
     Ok(destination.put_manifest(reference, manifest).await?)

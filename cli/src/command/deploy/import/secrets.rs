@@ -13,7 +13,7 @@ use roadstead_client::proto::ssm::{PutParameterRequest, ssm_rpc};
 use serde_json::{Value as Json, json};
 
 use super::convert::Project;
-use super::{Report, created, progress};
+use super::{Report, created};
 
 /// The parts of a secret's ARN. A JSON key, a version stage and a version ID can follow.
 const ARN_PARTS: usize = 7;
@@ -72,7 +72,7 @@ pub(super) async fn import(
             report.note(&resource, "not copied; create it, use --copy-secrets, or read it from AWS with the setting aws-secrets");
             continue;
         };
-        progress(&format!("copying {resource}"));
+        eprintln!("copying {resource}");
         match Box::pin(copy(&aws.for_resource(&id), connection, &id)).await {
             Ok(true) => {}
             Ok(false) => report.note(

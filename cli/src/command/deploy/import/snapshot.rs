@@ -7,7 +7,7 @@ use roadstead_aws::Client as Aws;
 use roadstead_aws::api::{ACM, CLOUDWATCH, EC2, ECS, ELB, SCALING, WAF};
 use serde_json::{Value as Json, json};
 
-use super::{items, progress, text};
+use super::{items, text};
 use crate::views::arn::last_part;
 
 /// The limit of `DescribeServices`.
@@ -55,10 +55,10 @@ pub(super) async fn read(aws: &Aws, cluster: &str) -> Result<Snapshot> {
         cluster: last_part(cluster).to_owned(),
         ..Snapshot::default()
     };
-    progress(&format!(
+    eprintln!(
         "reading cluster {cluster} from {}",
         aws.settings().url(ECS, &aws.region().await?)?
-    ));
+    );
     let input = json!({"cluster": cluster, "maxResults": 100});
     let arns = aws.list(ECS, "ListServices", input, "serviceArns").await?;
     ensure!(
@@ -84,14 +84,14 @@ pub(super) async fn read(aws: &Aws, cluster: &str) -> Result<Snapshot> {
         .iter()
         .filter_map(|service| service["taskDefinition"].as_str());
     for arn in BTreeSet::from_iter(definitions) {
-        progress(&format!("reading task definition {}", last_part(arn)));
+        eprintln!("reading task definition {}", last_part(arn));
         let input = json!({"taskDefinition": arn, "include": ["TAGS"]});
         let response = aws.call(ECS, "DescribeTaskDefinition", &input).await?;
         snapshot.definitions.insert(arn.to_owned(), response);
     }
     Box::pin(routing(aws, &mut snapshot)).await?;
 
-    progress("reading auto scaling");
+    eprintln!("reading auto scaling");
     for (field, list) in [
         ("ScalableTargets", &mut snapshot.scalable_targets),
         ("ScalingPolicies", &mut snapshot.policies),
@@ -131,7 +131,7 @@ async fn routing(aws: &Aws, snapshot: &mut Snapshot) -> Result<()> {
     if groups.is_empty() {
         return Ok(());
     }
-    progress("reading target groups");
+    eprintln!("reading target groups");
     let mut balancers = Vec::new();
     for group in aws
         .list(ELB, "DescribeTargetGroups", json!({}), "targetGroups")
@@ -177,10 +177,10 @@ async fn with_attributes(aws: &Aws, kind: &str, description: Json) -> Result<Res
 
 /// Fails if a restriction cannot be read, because the load balancer would look unrestricted.
 async fn load_balancer(aws: &Aws, description: Json) -> Result<LoadBalancer> {
-    progress(&format!(
+    eprintln!(
         "reading load balancer {}",
         text(&description["loadBalancerName"])
-    ));
+    );
     let arn = &description["loadBalancerArn"];
     let mut ingress = Vec::new();
     for id in items(&description["securityGroups"]) {

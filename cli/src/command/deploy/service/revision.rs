@@ -1,27 +1,18 @@
-//! Builds the next task definition revision: `--image` copies the current one with a different image.
+//! Copies a task definition revision, as the start of the next one.
 
-use roadstead_base::error::Error;
 use roadstead_client::proto::ecs::{
     DescribeTaskDefinitionResponse, RegisterTaskDefinitionRequest, TaskDefinition,
 };
 
-use crate::command::deploy::task_definition::image;
-
-/// Returns the request for a copy of a revision with other images, each `[CONTAINER=]IMAGE`.
-///
-/// # Errors
-/// Fails when there is no such container, or none is named and there are several.
-pub(crate) fn with_images(
-    current: DescribeTaskDefinitionResponse,
-    images: &[String],
-) -> Result<RegisterTaskDefinitionRequest, Error> {
+/// Returns the request that registers a copy of a revision.
+pub(crate) fn copy(current: DescribeTaskDefinitionResponse) -> RegisterTaskDefinitionRequest {
     let DescribeTaskDefinitionResponse {
         task_definition,
         tags,
     } = current;
     // Destructure exhaustively, so that a new field causes a compile error instead of being dropped from the copy.
     let TaskDefinition {
-        mut container_definitions,
+        container_definitions,
         family,
         network_mode,
         volumes,
@@ -45,8 +36,7 @@ pub(crate) fn with_images(
         deregistered_at: _,
         delete_requested_at: _,
     } = task_definition.unwrap_or_default();
-    image::set(&mut container_definitions, images)?;
-    Ok(RegisterTaskDefinitionRequest {
+    RegisterTaskDefinitionRequest {
         family,
         network_mode,
         container_definitions,
@@ -63,7 +53,7 @@ pub(crate) fn with_images(
         ipc_mode,
         ephemeral_storage,
         roadstead,
-    })
+    }
 }
 
 #[cfg(test)]
@@ -71,6 +61,7 @@ mod tests {
     use roadstead_client::proto::ecs::{ContainerDefinition, RuntimePlatform, Tag};
 
     use super::*;
+    use crate::command::deploy::task_definition::image;
 
     #[test]
     fn a_copy_has_another_image_and_keeps_everything_else() {
@@ -109,7 +100,8 @@ mod tests {
             tags: vec![tag],
             ..RegisterTaskDefinitionRequest::default()
         };
-        let copy = with_images(current, &["shop/web:v2".into()]).unwrap();
-        assert_eq!(copy, expected);
+        let mut request = copy(current);
+        image::set(&mut request.container_definitions, &["shop/web:v2".into()]).unwrap();
+        assert_eq!(request, expected);
     }
 }

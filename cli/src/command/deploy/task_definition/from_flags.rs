@@ -59,7 +59,7 @@ impl Edits {
         from: &str,
     ) -> Result<RegisterTaskDefinitionRequest, Error> {
         let current = super::describe(connection, from).await?;
-        self.apply(revision::with_images(current, &[])?)
+        self.apply(revision::copy(current))
     }
 
     /// Returns the request for a new definition whose family and only container are called `name`.
@@ -205,7 +205,7 @@ pub(crate) async fn register_once(
             task_definition: preview.task_definition,
             tags: request.tags.clone(),
         };
-        if revision::with_images(previewed, &[])? == revision::with_images(newest, &[])?
+        if revision::copy(previewed) == revision::copy(newest)
             && let Some(arn) = arn
         {
             return Ok(arn);
