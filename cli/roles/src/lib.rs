@@ -42,13 +42,12 @@ pub mod restore;
 mod systemd;
 
 use std::ffi::OsString;
-use std::fmt::Display;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 pub use roadstead_agent::is_oci_runtime;
-use roadstead_base::config::ConfigError;
+use roadstead_base::config::{ConfigError, invalid};
 use roadstead_base::error::Error;
 pub use roadstead_server::FORMAT;
 
@@ -94,17 +93,4 @@ fn absolute(key: &'static str, path: &Path) -> Result<PathBuf, ConfigError> {
 fn socket_address(key: &'static str, text: &str, example: &str) -> Result<SocketAddr, ConfigError> {
     let cause = format!("it must be an IP address and a port, such as {example}");
     text.parse().map_err(|_| invalid(key, text, cause))
-}
-
-/// Returns the error for a setting's invalid value.
-fn invalid(
-    key: &'static str,
-    value: impl Display,
-    cause: impl Into<Box<dyn std::error::Error + Send + Sync>>,
-) -> ConfigError {
-    ConfigError::Value {
-        key,
-        value: value.to_string(),
-        cause: cause.into(),
-    }
 }
