@@ -3,7 +3,7 @@
 use roadstead_tests::Cluster;
 
 #[tokio::test]
-#[ignore = "needs root: `make test-extended`"]
+#[ignore = "slow: `make test-long`"]
 async fn every_accepted_field_is_read_back_changed_and_cleared() -> anyhow::Result<()> {
     run_script(Cluster::start_with(&[]).await?, "main.py").await
 }

@@ -14,7 +14,7 @@ async fn image_and_security_settings_have_the_same_effect() -> anyhow::Result<()
 
 /// The other tests use crun, but hosts without a recent one use runc.
 #[tokio::test]
-#[ignore = "needs root: `make test-extended`"]
+#[ignore = "slow: `make test-long`"]
 async fn the_settings_have_the_same_effect_with_runc() -> anyhow::Result<()> {
     compare(&["--oci-runtime", "runc"]).await
 }

@@ -13,7 +13,7 @@ async fn run(script: &str, count: u8, images: &[&str]) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test-extended`"]
+#[ignore = "slow: `make test-long`"]
 async fn names_follow_the_primary_and_a_warning_stops_nothing() -> anyhow::Result<()> {
     run("status_checks", 1, &[]).await
 }

@@ -16,7 +16,7 @@ const TASKS: i32 = 4;
 const SLOW: Duration = Duration::from_secs(6);
 
 #[tokio::test]
-#[ignore = "needs root: `make test-extended`"]
+#[ignore = "slow: `make test-long`"]
 async fn a_rollout_waits_for_the_drain_of_both_and_one_serves_without_the_other()
 -> anyhow::Result<()> {
     let mut hosts = Hosts::five().await?;

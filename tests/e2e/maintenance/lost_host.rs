@@ -26,7 +26,7 @@ enum Victim {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root: `make test-extended`"]
+#[ignore = "slow: `make test-long`"]
 async fn the_runbook_replaces_the_leaders_host() -> anyhow::Result<()> {
     follow_runbook(Hosts::new(4)?.tolerating_stalls(), Victim::Leader)
         .await

@@ -40,7 +40,7 @@ fn programs(hosts: &mut Hosts, roles: &[(usize, Role)]) -> anyhow::Result<Vec<Pa
 }
 
 #[tokio::test]
-#[ignore = "needs root: `make test-extended`"]
+#[ignore = "slow: `make test-long`"]
 async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()> {
     Process::expect_handovers()?;
     let mut hosts = start_roles(&binaries::ctl()).await?;

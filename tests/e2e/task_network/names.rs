@@ -17,7 +17,7 @@ use super::shop::{DB, DEADLINE, FRONT, Shop, WEB};
 const VIA_ALIAS_ADDRESS: &str = "/via/245.74.21.155:5432/";
 
 #[tokio::test]
-#[ignore = "needs root: `make test-extended`"]
+#[ignore = "slow: `make test-long`"]
 async fn only_the_web_application_reaches_its_database_by_name() -> anyhow::Result<()> {
     let mut shop = Shop::new(&[0, 1, 2], &[WEB, DB]).await?;
     for host in [FRONT, DB] {
