@@ -256,7 +256,7 @@ async fn live(roles: Roles, plan: Plan, stop: CancellationToken) -> Result<(), E
     })?;
     ready::leader(&connection).await?;
     let cluster_arn = ready::cluster(&connection, CLUSTER).await?;
-    check_account(account.as_deref(), &cluster_arn)?;
+    check_account(account.as_deref(), &cluster_arn, &data_dir)?;
 
     for (role, id, directory) in maintained {
         Maintenance::new(role, id, directory, control_plane.clone(), None).begin(&stop);
@@ -290,10 +290,11 @@ async fn live(roles: Roles, plan: Plan, stop: CancellationToken) -> Result<(), E
 }
 
 /// An existing data directory keeps the account of its first start.
-fn check_account(requested: Option<&str>, cluster_arn: &str) -> Result<(), Error> {
+fn check_account(requested: Option<&str>, cluster_arn: &str, data_dir: &Path) -> Result<(), Error> {
     match requested.zip(cluster_arn.split(':').nth(4)) {
         Some((requested, stored)) if requested != stored => Err(Error::InvalidInput(format!(
-            "--account: this control plane has the account {stored}, which cannot be changed; to delete its data and start again, run `ctl dev down`"
+            "--account: this control plane has the account {stored}, which cannot be changed; to delete its data and start again, run `ctl dev down --data-dir {}`",
+            data_dir.display()
         ))),
         _ => Ok(()),
     }
@@ -369,9 +370,15 @@ mod tests {
         );
 
         let arn = "arn:aws:ecs:us-east-1:123456789012:cluster/default";
-        assert!(check_account(None, arn).is_ok());
-        assert!(check_account(Some("123456789012"), arn).is_ok());
-        let error = check_account(Some("000000000000"), arn).unwrap_err();
+        let data_dir = Path::new("/data");
+        assert!(check_account(None, arn, data_dir).is_ok());
+        assert!(check_account(Some("123456789012"), arn, data_dir).is_ok());
+        let error = check_account(Some("000000000000"), arn, data_dir).unwrap_err();
+        assert!(
+            error
+                .to_string()
+                .ends_with("`ctl dev down --data-dir /data`")
+        );
         assert!(error.to_string().contains("ctl dev down"), "{error}");
     }
 
