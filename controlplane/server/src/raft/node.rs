@@ -164,6 +164,10 @@ impl Node {
             // A joining server learns the membership from the others.
             return Ok(());
         }
+        // openraft would log an error at every restart.
+        if matches!(self.raft.is_initialized().await, Ok(true)) {
+            return Ok(());
+        }
         let members: BTreeMap<MemberId, BasicNode> = config
             .members
             .iter()
