@@ -155,7 +155,7 @@ pub(super) async fn approve(api: &Api, request: DeploymentRequest) -> Result<Val
         request
             .deployment_wait_type
             .is_none_or(|wait| wait == "READY_WAIT"),
-        "deploymentWaitType must be READY_WAIT.",
+        "deploymentWaitType must be READY_WAIT. To stop the old tasks sooner, lower the group's terminationWaitTimeInMinutes before the release.",
     )?;
     let state = api.read().await?;
     let (group, entry) = find(&state, &request.deployment_id)?;

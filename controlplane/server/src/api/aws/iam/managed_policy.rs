@@ -291,7 +291,9 @@ async fn delete(api: &Api, request: PolicyRequest) -> Result<Nothing, ApiError> 
             .map(|role| role.name.to_string())
             .or_else(|| super::boundary::holder(state, arn));
         if let Some(holder) = holder.or_else(|| user::with_policy(state, arn).next()) {
-            let text = format!("Cannot delete a policy attached to entities: {holder} has it.");
+            let text = format!(
+                "Cannot delete a policy attached to entities: {holder} has it. Detach the policy first."
+            );
             return Err(Rejection::new(Exception::DeleteConflict, text).into());
         }
         Ok(None)
