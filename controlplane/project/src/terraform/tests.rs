@@ -143,7 +143,7 @@ fn the_metric_of_an_alarm_s_query_is_split_from_its_statistic() {
 
     let metric = json!({"Namespace": "Shop", "MetricName": "Orders", "Dimensions": [{"Name": "team", "Value": "a"}]});
     let query = json!({"Id": "m", "MetricStat": {"Metric": metric, "Period": 60, "Stat": "Sum"}});
-    let input = json!({"AlarmName": "a", "Metrics": [query]});
+    let input = json!({"AlarmName": "a", "Metrics": [query], "Threshold": 0});
     assert_eq!(request(&changes, &json!({})), (input, Vec::new()));
 }
 
