@@ -8,6 +8,7 @@ import urllib.request
 from pathlib import Path
 
 import boto3
+from moto.secretsmanager import utils as moto_secrets
 from moto.server import ThreadedMotoServer
 from testkit import ctl
 
@@ -99,6 +100,8 @@ def create_scaling(label):
 
 def start_source():
     logging.getLogger("werkzeug").setLevel(logging.ERROR)
+    # One random suffix in 200 looks like a word of the secret's name.
+    moto_secrets.generate_str_id = lambda **_: "qwzxvb"
     ThreadedMotoServer("127.0.0.1", 5000, verbose=False).start()
     group, label = create_routing()
     create_services(group)

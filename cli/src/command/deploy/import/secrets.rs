@@ -26,39 +26,23 @@ pub(super) async fn import(
     report: &mut Report,
 ) {
     let mut ids = BTreeSet::new();
-    for container in project.containers() {
-        let variables = container
-            .secrets
-            .iter()
-            .chain(
-                container
-                    .log_configuration
-                    .iter()
-                    .flat_map(|log| &log.secret_options),
-            )
-            .filter_map(|secret| secret.value_from.as_deref());
-        let login = container
-            .repository_credentials
-            .as_ref()
-            .and_then(|login| login.credentials_parameter.as_deref());
-        for reference in variables.chain(login) {
-            // A secret's ARN has a JSON key between its name and its version.
-            let (name_parts, version_start) = match reference.split(':').nth(2) {
-                Some("secretsmanager") => (ARN_PARTS, ARN_PARTS + 1),
-                Some(_) => (ARN_PARTS - 1, ARN_PARTS - 1),
-                None => (1, 1),
-            };
-            ids.insert(Vec::from_iter(reference.split(':').take(name_parts)).join(":"));
-            if reference
-                .split(':')
-                .skip(version_start)
-                .any(|version| !["", "AWSCURRENT"].contains(&version))
-            {
-                report.note(
-                    &format!("secret {reference}"),
-                    "only the current version can be copied; edit this reference",
-                );
-            }
+    for reference in references(project) {
+        // A secret's ARN has a JSON key between its name and its version.
+        let (name_parts, version_start) = match reference.split(':').nth(2) {
+            Some("secretsmanager") => (ARN_PARTS, ARN_PARTS + 1),
+            Some(_) => (ARN_PARTS - 1, ARN_PARTS - 1),
+            None => (1, 1),
+        };
+        ids.insert(Vec::from_iter(reference.split(':').take(name_parts)).join(":"));
+        if reference
+            .split(':')
+            .skip(version_start)
+            .any(|version| !["", "AWSCURRENT"].contains(&version))
+        {
+            report.note(
+                &format!("secret {reference}"),
+                "only the current version can be copied; edit this reference",
+            );
         }
     }
     for id in ids {
@@ -73,7 +57,7 @@ pub(super) async fn import(
             continue;
         };
         eprintln!("copying {resource}");
-        match Box::pin(copy(&aws.for_resource(&id), connection, &id)).await {
+        match Box::pin(copy(&aws.for_resource(&id), connection, &id, project)).await {
             Ok(true) => {}
             Ok(false) => report.note(
                 &resource,
@@ -84,7 +68,39 @@ pub(super) async fn import(
     }
 }
 
-async fn copy(aws: &Aws, connection: &Connection, id: &str) -> Result<bool> {
+/// Returns every reference to a secret or a parameter.
+fn references(project: &mut Project) -> impl Iterator<Item = &mut String> {
+    project.containers().flat_map(|container| {
+        let log_options = container
+            .log_configuration
+            .iter_mut()
+            .flat_map(|log| &mut log.secret_options);
+        let secrets = container.secrets.iter_mut().chain(log_options);
+        let login = container
+            .repository_credentials
+            .as_mut()
+            .and_then(|login| login.credentials_parameter.as_mut());
+        secrets
+            .filter_map(|secret| secret.value_from.as_mut())
+            .chain(login)
+    })
+}
+
+/// Removes AWS's random suffix from the references to a secret, if it is all lowercase. The server would take it for a word of the name.
+fn drop_lowercase_suffix(project: &mut Project, arn: &str, name: &str) {
+    let Some((plain, suffix)) = arn.rsplit_once('-') else {
+        return;
+    };
+    if plain.ends_with(&format!(":secret:{name}"))
+        && suffix.bytes().all(|byte| byte.is_ascii_lowercase())
+    {
+        for reference in references(project).filter(|reference| reference.starts_with(arn)) {
+            reference.replace_range(..arn.len(), plain);
+        }
+    }
+}
+
+async fn copy(aws: &Aws, connection: &Connection, id: &str, project: &mut Project) -> Result<bool> {
     let owned = |value: &Json| value.as_str().map(str::to_owned);
     if !id.contains(":secretsmanager:") {
         match aws
@@ -114,6 +130,8 @@ async fn copy(aws: &Aws, connection: &Connection, id: &str) -> Result<bool> {
     let secret = aws
         .call(SECRETS, "GetSecretValue", &json!({"SecretId": id}))
         .await?;
+    drop_lowercase_suffix(project, id, secret["Name"].as_str().unwrap_or_default());
+
     let request = CreateSecretRequest {
         name: owned(&secret["Name"]),
         secret_string: owned(&secret["SecretString"]),
