@@ -158,13 +158,7 @@ impl Provider {
             Self::Sso => sso.provide_credential_dyn(context).await,
             Self::Process(command) => {
                 let process = ProcessCredentialProvider::new().with_command(command);
-                let provided = process.provide_credential_dyn(context).await;
-                // reqsign drops the command's output, which may contain a secret.
-                provided.map_err(|error| {
-                    reqsign_core::Error::config_invalid(format!(
-                        "{error}; run the command to see its output"
-                    ))
-                })
+                process.provide_credential_dyn(context).await
             }
             Self::Instance(metadata) => instance(*metadata).provide_credential_dyn(context).await,
         };
