@@ -108,12 +108,11 @@ impl Report {
             );
         }
 
-        let (total, incomplete) = (self.checked_resources, self.count(&["UNKNOWN"]));
-        let _ = write!(
-            text,
-            "Checked {} of {total} resources completely.",
-            total.saturating_sub(incomplete)
-        );
+        let _ = write!(text, "Checked {} resources", self.checked_resources);
+        match self.count(&["UNKNOWN"]) {
+            0 => text += ".",
+            incomplete => text += &format!(", {incomplete} of them not completely."),
+        }
         if self.failure().is_none() {
             text += " Nothing known stops the apply.";
         }
@@ -185,7 +184,7 @@ mod tests {
                 - aws_x.a
 
             To store those settings without their effect, run `ctl setting set accept-differences efs-backups,encryption-at-rest`.
-            Checked 2 of 3 resources completely."#]]
+            Checked 3 resources, 1 of them not completely."#]]
         .assert_eq(&report.render());
     }
 }
