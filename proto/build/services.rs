@@ -55,7 +55,9 @@ fn descriptors(service: &Service) -> String {
     };
     let descriptors: String = service.methods.iter().map(descriptor).collect();
     let module = snake_case(&service.name);
-    format!("#[allow(non_upper_case_globals)] pub mod {module}_rpc {{ {descriptors} }}")
+    format!(
+        "#[allow(non_upper_case_globals, reason = \"named after the methods\")] pub mod {module}_rpc {{ {descriptors} }}"
+    )
 }
 
 fn snake_case(name: &str) -> String {
