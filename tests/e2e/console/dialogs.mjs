@@ -115,7 +115,8 @@ async function twoLinks(first) {
   await second.goto(url);
   await see(second, /This link was used already.*You are still logged in as .*ana/);
 
-  await press(second, "Log out");
+  // Logging out reloads the page, and Chromium never finishes closing a page that is reloading.
+  await Promise.all([second.waitForEvent("load"), press(second, "Log out")]);
   await title(first, "Log in");
   await second.close();
   await first.evaluate((token) => (localStorage["roadstead-token"] = token), replaced);
