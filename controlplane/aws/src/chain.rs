@@ -14,7 +14,7 @@ use reqsign_aws_v4::{
 };
 use reqsign_command_execute_tokio::TokioCommandExecute;
 use reqsign_core::time::Timestamp;
-use reqsign_core::{Context, HttpSend, ProvideCredentialDyn as _};
+use reqsign_core::{CommandExecute, CommandOutput, Context, HttpSend, ProvideCredentialDyn as _};
 use reqwest::redirect;
 
 use crate::api::STS;
@@ -105,7 +105,7 @@ impl Provider {
         let failure = Arc::new(OnceLock::new());
         let context = settings
             .context()
-            .with_command_execute(TokioCommandExecute.with_timeout(PROCESS_TIMEOUT))
+            .with_command_execute(ProcessRunner)
             .with_http_send(Transport {
                 settings: settings.clone(),
                 failure: Arc::clone(&failure),
@@ -175,6 +175,31 @@ impl Provider {
                 format!("the EC2 instance profile from {address}")
             }
         }
+    }
+}
+
+/// Runs a `credential_process`. The library would drop its standard error, which explains a failure.
+#[derive(Debug)]
+struct ProcessRunner;
+
+impl CommandExecute for ProcessRunner {
+    async fn command_execute(
+        &self,
+        program: &str,
+        args: &[&str],
+    ) -> reqsign_core::Result<CommandOutput> {
+        let executor = TokioCommandExecute.with_timeout(PROCESS_TIMEOUT);
+        let output = executor.command_execute(program, args).await?;
+
+        // Standard output may contain keys, so it is never shown. An error keeps only its first line.
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        let reason = Vec::from_iter(stderr.split_whitespace()).join(" ");
+        if output.success() || reason.is_empty() {
+            return Ok(output);
+        }
+        let status = output.status;
+        let message = format!("credential process failed with status {status}: {reason}");
+        Err(reqsign_core::Error::unexpected(message))
     }
 }
 

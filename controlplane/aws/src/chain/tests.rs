@@ -155,6 +155,22 @@ async fn a_credential_process_runs_once_until_its_keys_expire() {
 }
 
 #[tokio::test]
+async fn a_failed_credential_process_shows_only_its_standard_error() {
+    let script = tempfile::NamedTempFile::new().unwrap();
+    let text = "echo hunter2\necho 'error:' >&2\necho 'vault is locked' >&2\nexit 3\n";
+    fs::write(script.path(), text).unwrap();
+    let profile = format!("credential_process = sh \"{}\"", script.path().display());
+    let (_home, settings) = setup(&profile).await;
+
+    let error = outcome(&settings).await;
+    assert!(
+        error.contains("status 3: error: vault is locked"),
+        "{error}"
+    );
+    assert!(!error.contains("hunter2"), "{error}");
+}
+
+#[tokio::test]
 async fn an_unusable_source_is_an_error_without_secrets() {
     let stranger = format!(
         "{ROLE}\nsource_profile = base\n[profile base]\naws_access_key_id = stranger\naws_secret_access_key = hunter2"
