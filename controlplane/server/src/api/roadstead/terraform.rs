@@ -1,6 +1,7 @@
 //! `ctl plan terraform`: makes the calls of an apply on a copy of the state, and reports what the handlers make of them.
 //!
 //! The calls only resemble the provider's. An error therefore counts as a stop only if nothing that the dry run lacks can explain it.
+//! If a guessed or missing value can, its text is not shown either: it would describe a request that Terraform never sends.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -36,6 +37,7 @@ operations! {
 }
 
 const DOUBT: &str = "This error may come from a value or resource that the dry run lacks:";
+const INCOMPLETE: &str = "The check cannot build their requests from the plan alone.";
 const MAX_RESOURCES: usize = 10_000;
 /// Well below `ctl`'s timeout. The remaining resources are not checked.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -109,16 +111,8 @@ impl DryRun {
             None => Err(not_checked("The check does not know their requests.")),
         };
 
-        let is_exact = unknown.is_empty() && !resource.is_approximate();
-        let is_complete = is_exact && result.is_ok();
-        if let Err(mut stop) = result {
-            // A difference applies whatever the other values are.
-            let is_general = stop.outcome() == "REJECTED" && stop.difference.is_none();
-            if is_general && (!is_exact || entry.is_some_and(|entry| self.lacks(&entry.needs))) {
-                stop = not_checked(&format!("{DOUBT} {}", stop.message()));
-            }
-            self.findings.push(*stop);
-        }
+        let is_complete = unknown.is_empty() && !resource.is_approximate() && result.is_ok();
+        self.findings.extend(result.err().map(|stop| *stop));
         if !is_complete {
             self.incomplete.insert(resource.kind().to_owned());
         }
@@ -155,7 +149,9 @@ impl DryRun {
             }
             self.resolve(&mut input, unknown);
             self.admit(entry, call, &input)?;
-            let response = self.call(call.action(), &input).await.map_err(stop)?;
+            let has_stand_ins = !unknown.is_empty() || self.lacks(&entry.needs);
+            let to_stop = |error| stop(error, resource, has_stand_ins);
+            let response = self.call(call.action(), &input).await.map_err(to_stop)?;
 
             for (name, pointer) in [("id", &entry.id), ("arn", &entry.arn)] {
                 let value = pointer
@@ -166,7 +162,7 @@ impl DryRun {
                     .extend(value.map(|value| (name, value.clone())));
             }
             if let Some(arn) = response["taskDefinition"]["taskDefinitionArn"].as_str() {
-                self.forecast(arn).map_err(stop)?;
+                self.forecast(arn).map_err(to_stop)?;
             }
             for difference in self.new_notes() {
                 let mut known = self.findings.iter().map(PlanFinding::difference);
@@ -217,7 +213,7 @@ impl DryRun {
         }
         // The provider validates the types of its arguments, so a malformed value comes from the translation.
         if !problems.is_empty() {
-            return Err(not_checked(&handler::aws_problems(&problems)));
+            return Err(not_checked(INCOMPLETE));
         }
         Ok(())
     }
@@ -333,11 +329,17 @@ fn check_app_spec(revision: &Value) -> Result<(), Stop> {
     target.map_err(|error| finding("NO_RELEASE", "AppSpecs", &error.into_message()))
 }
 
-fn stop(error: ApiError) -> Stop {
+fn stop(error: ApiError, resource: &PlannedResource, has_stand_ins: bool) -> Stop {
     match error.kind() {
+        // A difference applies whatever the other values are.
         ErrorKind::Unsupported => unsupported(error.into_message()),
-        ErrorKind::Invalid => finding("REJECTED", "requests", &error.into_message()),
-        ErrorKind::NotFound => not_checked(&format!("{DOUBT} {}", error.into_message())),
+        kind if has_stand_ins && kind != ErrorKind::Denied => not_checked(INCOMPLETE),
+        ErrorKind::Invalid if !resource.is_approximate() => {
+            finding("REJECTED", "requests", &error.into_message())
+        }
+        ErrorKind::Invalid | ErrorKind::NotFound => {
+            not_checked(&format!("{DOUBT} {}", error.into_message()))
+        }
         // Terraform may have other permissions, and it deletes or adopts resources.
         _ => not_checked(&error.into_message()),
     }

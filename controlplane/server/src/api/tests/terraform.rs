@@ -210,6 +210,34 @@ async fn an_error_is_no_stop_if_the_dry_run_lacks_a_value_or_a_resource() {
 }
 
 #[tokio::test]
+async fn an_error_is_shown_only_if_no_stand_in_can_have_caused_it() {
+    let server = Server::start().await;
+    let messages = async |resources: Value| {
+        let request = plan(&resources);
+        let response = server.grpc(&terraform_rpc::CheckPlan.0, &request).await;
+        let findings = response.unwrap().findings;
+        Vec::from_iter(findings.iter().map(|finding| finding.message().to_owned())).join("\n")
+    };
+    let providers = json!({"cluster_name": "default", "capacity_providers": ["ASG"]});
+
+    let text = messages(json!({"aws_ecs_cluster_capacity_providers.a": providers})).await;
+    assert!(text.contains("'ASG' was not found"), "{text}");
+
+    let text = messages(json!({
+        "aws_ecs_capacity_provider.a": {"name": "ASG"},
+        "aws_ecs_cluster_capacity_providers.a": providers,
+        "aws_appautoscaling_target.a": {"resource_id": "$local.id", "min_capacity": 1, "max_capacity": 2,
+            "service_namespace": "ecs", "scalable_dimension": "ecs:service:DesiredCount"},
+    }))
+    .await;
+    assert_eq!(text.matches("from the plan alone").count(), 2, "{text}");
+    assert!(
+        !text.contains("ASG") && !text.contains("ResourceId"),
+        "{text}"
+    );
+}
+
+#[tokio::test]
 async fn only_the_calls_of_the_table_are_made_and_only_with_the_permissions_of_the_caller() {
     let server = Server::start().await;
     let mut request = plan(&json!({"aws_cloudwatch_log_group.a": {"name": "a"}}));
