@@ -5,6 +5,7 @@
 
 use crate::Command;
 use crate::state::document::DocumentKind;
+use crate::state::load_balancer::ListenerAttribute;
 use crate::state::release::{Progress, ReleaseChange};
 use crate::state::service::{DeploymentChange, Failure};
 use crate::state::settings::SettingChange;
@@ -44,6 +45,12 @@ fn addition_in_15(command: &Command) -> Option<&'static str> {
         Command::ChangeDocument { id, .. } => {
             let is_regional = id.kind == DocumentKind::Stack && id.name.contains(':');
             is_regional.then_some("stacks with the same name in several regions")
+        }
+        Command::CreateListener { attributes, .. } | Command::ModifyListener { attributes, .. } => {
+            attributes
+                .iter()
+                .any(|change| matches!(change, ListenerAttribute::CertificateArn(_)))
+                .then_some("a certificate's ARN in another region")
         }
         Command::AdoptTask { .. } => Some("the adoption of a task"),
         Command::UpdateService { update, .. } => {

@@ -150,6 +150,7 @@ mod tests {
             ssl_policy: None,
             shares_port: false,
             server_header: None,
+            certificate_arn: None,
         };
         let read = from_proto(&to_proto(&attributes)).unwrap();
         assert_eq!(

@@ -34,6 +34,9 @@ pub struct ListenerAttributes {
     /// Only stored: the load balancer never adds a `Server` header.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub server_header: Option<bool>,
+    /// The default certificate's ARN as it was written, once Terraform has named one in another region than its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub certificate_arn: Option<String>,
 }
 
 /// A new value for one attribute. Updates list only changed attributes, so concurrent updates do not undo each other.
@@ -48,6 +51,7 @@ pub enum ListenerAttribute {
     SharesPort,
     ServerHeader(bool),
     TrustedProxies(Vec<String>),
+    CertificateArn(String),
 }
 
 impl ListenerAttributes {
@@ -67,6 +71,7 @@ impl ListenerAttributes {
                 ListenerAttribute::SharesPort => self.shares_port = true,
                 ListenerAttribute::ServerHeader(on) => self.server_header = Some(on),
                 ListenerAttribute::TrustedProxies(ranges) => self.trusted_proxies = ranges,
+                ListenerAttribute::CertificateArn(arn) => self.certificate_arn = Some(arn),
             }
         }
         for (what, number) in [

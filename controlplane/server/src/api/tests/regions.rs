@@ -3,10 +3,12 @@
 use roadstead_core::Command;
 use roadstead_core::state::principal::Principal;
 use roadstead_core::state::settings::SettingChange;
+use roadstead_wire::Fault;
 use roadstead_wire::protocol::Protocol;
 use serde_json::{Value, json};
 
 use super::server::Server;
+use super::tls_policies;
 use crate::front::json_call::Via;
 
 async fn default_cluster_and_subnet(server: &Server) -> [Value; 3] {
@@ -72,4 +74,44 @@ async fn a_policy_for_one_region_allows_and_denies_in_every_region() {
             );
         }
     }
+}
+
+async fn terraform(server: &Server, operation: &str, input: Value) -> Result<Value, Fault> {
+    let caller = Principal::Operator("terraform".to_owned());
+    let action = format!("elasticloadbalancing:{operation}");
+    let via = Via::Aws(Protocol::Json);
+    server.call(caller, via, &action, input).await
+}
+
+#[tokio::test]
+async fn terraform_reads_the_certificate_arn_that_it_wrote() {
+    const ARN: &str = "/Listeners/0/Certificates/0/CertificateArn";
+    let mut server = Server::start().await;
+    let request = tls_policies::listener(&server, "ELBSecurityPolicy-2016-08").await;
+    let home = request["Certificates"][0]["CertificateArn"].clone();
+    let own = json!(home.as_str().unwrap().replace("us-east-1", "us-west-2"));
+    server.api = server.api.in_region(Some("us-west-2"));
+    let read = async || {
+        let response = terraform(&server, "DescribeListeners", json!({})).await;
+        response.unwrap().pointer(ARN).unwrap().clone()
+    };
+
+    let created = terraform(&server, "CreateListener", request).await.unwrap();
+    assert_eq!(read().await, home);
+    let action = "elasticloadbalancing:DescribeListeners";
+    assert_eq!(own, server.field(action, json!({}), ARN).await);
+
+    let listener = &created["Listeners"][0]["ListenerArn"];
+    let change =
+        |arn: &Value| json!({"ListenerArn": listener, "Certificates": [{"CertificateArn": arn}]});
+    for arn in [&own, &home] {
+        terraform(&server, "ModifyListener", change(arn))
+            .await
+            .unwrap();
+        assert_eq!(read().await, *arn);
+    }
+
+    let added = terraform(&server, "AddListenerCertificates", change(&home)).await;
+    let message = added.unwrap_err().message;
+    assert!(message.ends_with(own.as_str().unwrap()), "{message}");
 }

@@ -14,7 +14,7 @@ const MODIFY: &str = "elasticloadbalancing:ModifyListener";
 const STRICT: &str = "ELBSecurityPolicy-TLS13-1-3-2021-06";
 
 /// Creates the load balancer `web` and a certificate, and returns the request for an HTTPS listener.
-async fn listener(server: &Server, policy: &str) -> Value {
+pub(super) async fn listener(server: &Server, policy: &str) -> Value {
     server
         .ok(
             "elasticloadbalancing:CreateLoadBalancer",

@@ -40,6 +40,7 @@ pub(super) async fn create(
     let default = action::read(api, &load_balancer, &request.default_actions, None).await?;
     let mut attributes = listener_attribute::from_proto(&request.attributes)?;
     attributes.extend(request.ssl_policy.map(ListenerAttribute::SslPolicy));
+    attributes.extend(written_arn(api, &request.certificates, false));
     ListenerAttributes::default().changed(attributes.clone())?;
     if request.share_port == Some(true) || shares_ports(api) {
         attributes.push(ListenerAttribute::SharesPort);
@@ -77,6 +78,21 @@ fn shares_ports(api: &Api) -> bool {
     api.context.dialect.is_aws()
 }
 
+/// Returns a certificate's ARN in Terraform's region, if Terraform has written another. The dry run of a plan rarely knows that region.
+fn differing_arn(api: &Api, given: &Certificate) -> Option<String> {
+    let id = name::certificate(given.certificate_arn.as_deref()).ok()?;
+    let arn = api.newest().arns().certificate(&id);
+    let is_apply = api.context.is_terraform && !api.is_dry_run();
+    (is_apply && arn != given.certificate_arn()).then_some(arn)
+}
+
+/// Stores the default certificate's ARN as it is written, if Terraform would otherwise read another one and plan to change it forever.
+fn written_arn(api: &Api, given: &[Certificate], is_stored: bool) -> Option<ListenerAttribute> {
+    let default = given.first()?;
+    (is_stored || differing_arn(api, default).is_some())
+        .then(|| ListenerAttribute::CertificateArn(default.certificate_arn().to_owned()))
+}
+
 fn port(given: i32) -> Result<u16, Rejection> {
     let port = u16::try_from(given).ok().filter(|port| *port > 0);
     port.ok_or_else(|| Rejection::validation("port must be 1 to 65535"))
@@ -112,9 +128,16 @@ pub(super) async fn describe(
         };
     }
 
-    let listed = listed
-        .into_iter()
-        .map(|listener| convert::to_proto(&arns, &weights.described(listener)));
+    let listed = listed.into_iter().map(|listener| {
+        let mut description = convert::to_proto(&arns, &weights.described(listener));
+        if api.context.is_terraform
+            && let Some(arn) = &listener.attributes.certificate_arn
+            && let Some(default) = description.certificates.first_mut()
+        {
+            default.certificate_arn = Some(arn.clone());
+        }
+        description
+    });
     Ok(DescribeListenersResponse {
         listeners: for_client(api, listed.collect()),
     })
@@ -181,6 +204,9 @@ async fn changed(api: &Api, request: ModifyListenerRequest) -> Result<Listener, 
         .extend((port.is_some() && shares_ports(api)).then_some(ListenerAttribute::SharesPort));
     let decide = |state: &ClusterState| {
         let listener = state.listener(&id)?;
+        let mut attributes = attributes.clone();
+        let is_stored = listener.attributes.certificate_arn.is_some();
+        attributes.extend(written_arn(api, wanted.certificates, is_stored));
         // Validate before proposing: a rejected command would still take up space in the raft log.
         listener.attributes.clone().changed(attributes.clone())?;
         let known = &listener.protocol;
@@ -188,7 +214,7 @@ async fn changed(api: &Api, request: ModifyListenerRequest) -> Result<Listener, 
         Ok(Command::ModifyListener {
             id: id.clone(),
             protocol: protocol.map(|protocol| (protocol, known.clone())),
-            attributes: attributes.clone(),
+            attributes,
             default: default.clone(),
             port,
             force: api.context.dialect.forces_deletes(),
@@ -263,6 +289,12 @@ pub(super) async fn add_certificates(
     within(request.certificates.len(), 25, "certificates")?;
     let id = name::listener(request.listener_arn.as_deref())?;
     let certificates = protocol::certificates(&request.certificates)?;
+    // Terraform looks for the ARN that it wrote, and would fail without saying why.
+    let mut given = request.certificates.iter();
+    if let Some(arn) = given.find_map(|certificate| differing_arn(api, certificate)) {
+        let message = format!("Use the certificate's ARN in this listener's region: {arn}");
+        return Err(Rejection::validation(message).into());
+    }
     let command = Command::AddListenerCertificates {
         id,
         certificates: certificates.clone(),
