@@ -19,6 +19,7 @@ use roadstead_client::proto::ecs::{
     ListServicesResponse, Service, ecs_rpc,
 };
 
+use crate::command::monitor::scaling;
 use crate::command::show_found;
 use crate::views;
 
@@ -154,6 +155,13 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .call(ecs_rpc::DeleteService, &request)
                 .await
                 .map_err(|error| error.about(&service))?;
+            // It is not deleted, because some changes to a service need you to delete it and create it again.
+            if scaling::find(connection, &service).await.is_ok() {
+                let cluster = connection.cluster.as_deref().unwrap_or("default");
+                eprintln!(
+                    "note: the service's auto scaling and its alarms are kept, and apply to the next service of this name\nhint: to delete them, run `ctl scaling delete {service} --cluster {cluster}`"
+                );
+            }
             connection.show(&response, |response| {
                 views::service::services(response.service.as_slice())
             })

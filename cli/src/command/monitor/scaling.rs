@@ -166,7 +166,7 @@ async fn target(connection: &Connection, resource: &str) -> Result<Value, Error>
 }
 
 /// Returns the resource ID of a service's scalable target. The service itself may have been deleted.
-async fn find(connection: &Connection, service: &str) -> Result<String, Error> {
+pub(crate) async fn find(connection: &Connection, service: &str) -> Result<String, Error> {
     let cluster = last_part(connection.cluster.as_deref().unwrap_or("default"));
     let resource = format!("service/{cluster}/{}", last_part(service));
     if items(&target(connection, &resource).await?["ScalableTargets"]).len() == 0 {

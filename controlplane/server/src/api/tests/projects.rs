@@ -212,3 +212,49 @@ async fn a_project_deletes_nothing_that_its_author_may_not_delete() {
         .unwrap();
     assert_eq!(response.project.unwrap().salt, None);
 }
+
+#[tokio::test]
+async fn a_project_is_deleted_with_the_auto_scaling_of_its_present_and_former_services() {
+    let server = Server::start().await;
+    server.ok("ecs:RegisterTaskDefinition", definition()).await;
+    let names = ["former", "other", "web"];
+    for name in names {
+        let project = if name == "other" { "blog" } else { "shop" };
+        let tags = json!([{"key": "roadstead:project", "value": project}]);
+        let service =
+            json!({"serviceName": name, "taskDefinition": "web", "desiredCount": 0, "tags": tags});
+        server.ok("ecs:CreateService", service).await;
+        let id = format!("service/default/{name}");
+        let target = json!({"ServiceNamespace": "ecs", "ScalableDimension": "ecs:service:DesiredCount", "ResourceId": id, "MinCapacity": 0, "MaxCapacity": 2});
+        server
+            .ok("application-autoscaling:RegisterScalableTarget", target)
+            .await;
+        let alarm = json!({
+            "AlarmName": format!("{id}/out"), "Namespace": "AWS/ECS", "MetricName": "CPUUtilization", "Statistic": "Average",
+            "Period": 60, "EvaluationPeriods": 1, "Threshold": 70, "ComparisonOperator": "GreaterThanThreshold",
+        });
+        server.ok("cloudwatch:PutMetricAlarm", alarm).await;
+    }
+    let families = names.map(|name| json!({"kind": "task definition", "name": name}));
+    let project = json!({"project": {"name": "shop", "resources": families}});
+    server.grpc(&PutProject.0, &request(project)).await.unwrap();
+    server
+        .ok("ecs:DeleteService", json!({"service": "former"}))
+        .await;
+
+    let dry_run = request(json!({"name": "shop", "dryRun": true}));
+    let response = server.grpc(&DeleteProject.0, &dry_run).await.unwrap();
+    let scaling = response
+        .deleted
+        .iter()
+        .filter(|resource| resource.kind().starts_with("scal"));
+    assert_eq!(
+        Vec::from_iter(scaling.map(|resource| resource.name().to_owned())),
+        [
+            "service/default/former/out",
+            "service/default/web/out",
+            "former",
+            "web"
+        ]
+    );
+}

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use roadstead_core::ClusterState;
-use roadstead_core::id::SecretName;
 use roadstead_core::id::{ClusterName, Family, LoadBalancerName, TargetGroupName, VolumeId};
+use roadstead_core::id::{SecretName, ServiceId, ServiceName};
 use roadstead_core::state::document::acme::Order;
 use roadstead_core::state::document::project::{self, Project, Resource, ResourceKind as Kind};
 use roadstead_core::state::document::{self, DocumentId, DocumentKind};
@@ -33,14 +33,27 @@ impl Inventory<'_> {
         let mut resources = self.project.resources.clone();
         resources
             .retain(|resource| ![Kind::Service, Kind::Task, Kind::Files].contains(&resource.kind));
-        for service in project::services(self.state, self.cluster, &self.project.name)
-            .filter(|service| service.status == ServiceStatus::Active)
-        {
-            resources.extend(
-                [Kind::Service, Kind::ScalableTarget]
-                    .map(|kind| resource(kind, service.id.service.as_str())),
-            );
+        let services = project::services(self.state, self.cluster, &self.project.name)
+            .filter(|service| service.status == ServiceStatus::Active);
+        let services = Vec::from_iter(services.map(|service| service.id.service.as_str()));
+        resources.extend(services.iter().map(|name| resource(Kind::Service, name)));
+
+        // A deleted service keeps its auto scaling, because a rollback may create it again. Only its family is still recorded.
+        let deleted = self.project.names(Kind::TaskDefinition).filter(|name| {
+            let id = ServiceId::new(self.cluster, ServiceName::new(name));
+            let service = self.state.services.get(&id);
+            service.is_none_or(|service| service.status != ServiceStatus::Active)
+        });
+        for name in deleted.chain(services) {
+            resources.insert(resource(Kind::ScalableTarget, name));
+            // `ctl scaling set` gives the alarms of its step policies this prefix.
+            let prefix = format!("service/{}/{name}/", self.cluster);
+            let alarms = self
+                .state
+                .documents_under(DocumentKind::MetricAlarm, prefix);
+            resources.extend(alarms.map(|(alarm, _)| resource(Kind::ScalingAlarm, alarm)));
         }
+
         let standalone = roadstead_core::removal::tasks(self.state, self.cluster, self.project)
             .filter(|task| task.service.is_none() && task.desired_status == DesiredStatus::Running);
         resources.extend(standalone.map(|task| resource(Kind::Task, task.id.as_str())));
