@@ -218,10 +218,8 @@ fn failing(reason: &str) -> ServiceView {
 
 #[test]
 fn each_task_failure_reason_is_printed_once() {
-    let (pull, exit) = (
-        "CannotPullContainerError: gone",
-        "Essential container in task exited",
-    );
+    let pull = "CannotPullContainerError: gone";
+    let exit = "Essential container in task exited";
     let mut lines = Lines::default();
     let mut text = Vec::new();
     for reason in [pull, pull, exit, pull] {

@@ -140,10 +140,8 @@ fn name(deployment: &Deployment) -> &str {
 /// Scales the bar to the service's desired count, so that old and new deployments are comparable.
 fn bar(deployment: &Deployment, service: &Service, widest: usize) -> String {
     let whole = at_least_zero(service.desired_count);
-    let (running, pending) = (
-        at_least_zero(deployment.running_count),
-        at_least_zero(deployment.pending_count),
-    );
+    let running = at_least_zero(deployment.running_count);
+    let pending = at_least_zero(deployment.pending_count);
     let cells = |count: usize| (count * BAR).checked_div(whole).unwrap_or(0).min(BAR);
     let full = cells(running);
     let half = cells(running + pending) - full;

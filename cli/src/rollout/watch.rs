@@ -226,10 +226,8 @@ fn outcome(rollout: &Rollout, view: &ServiceView, options: Watch) -> Option<Resu
         .as_deref()
         .unwrap_or(own.map_or("FAILED", |own| own.rollout_state()));
 
-    let (service, reason) = (
-        rollout.service.clone(),
-        view.failure.as_deref().unwrap_or("its deployment failed"),
-    );
+    let service = rollout.service.clone();
+    let reason = view.failure.as_deref().unwrap_or("its deployment failed");
     let reason = reason.trim_end_matches('.');
     match state {
         "SUCCEEDED" | "COMPLETED" => Some(Ok(())),

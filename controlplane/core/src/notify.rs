@@ -76,10 +76,8 @@ impl Tracker {
         servers: &[Server],
         now: Timestamp,
     ) -> Vec<Command> {
-        let (incidents, silences) = (
-            self.incidents.get(state),
-            document::readable::<Silence>(state),
-        );
+        let incidents = self.incidents.get(state);
+        let silences = document::readable::<Silence>(state);
         let problems = alerts::from_problems(state, problems, servers, &incidents, now);
         let mut alerts = self.causes.alerts(problems, &incidents, now);
         self.observe(&alerts, &incidents, now);

@@ -291,10 +291,8 @@ fn running(state: &ClusterState, id: &ServiceId) -> usize {
 }
 
 fn unfinished(state: &ClusterState, service: &Service) -> Option<String> {
-    let (runs, desired) = (
-        running(state, &service.id),
-        service.spec.desired_count as usize,
-    );
+    let runs = running(state, &service.id);
+    let desired = service.spec.desired_count as usize;
     let has_to_leave = |task: &Task| {
         let instance = state.container_instances.get(&task.container_instance);
         task.desired_status == DesiredStatus::Running

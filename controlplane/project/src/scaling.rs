@@ -80,10 +80,8 @@ pub(crate) fn read(entries: &[String], cluster: &str) -> Result<Vec<Put>, Reject
         )))?);
         let service = target["Service"].take();
         let service = text(&service);
-        let (policies, actions) = (
-            take_list(&mut target["Policies"]),
-            take_list(&mut target["ScheduledActions"]),
-        );
+        let policies = take_list(&mut target["Policies"]);
+        let actions = take_list(&mut target["ScheduledActions"]);
         let put = |kind, name, input| Put {
             kind,
             name,
@@ -93,10 +91,8 @@ pub(crate) fn read(entries: &[String], cluster: &str) -> Result<Vec<Put>, Reject
         };
         puts.push(put(Kind::ScalableTarget, service.to_owned(), target));
         for mut policy in policies {
-            let (alarms, name) = (
-                take_list(&mut policy["Alarms"]),
-                text(&policy["PolicyName"]).to_owned(),
-            );
+            let alarms = take_list(&mut policy["Alarms"]);
+            let name = text(&policy["PolicyName"]).to_owned();
             puts.push(put(
                 Kind::ScalingPolicy,
                 format!("{service}/{name}"),

@@ -180,10 +180,8 @@ async fn look(
     connection: &Connection,
     wanted: Option<&str>,
 ) -> Result<(Vec<RoleReport>, Option<Victim>), Error> {
-    let (roles, services) = (
-        role_reports::all(connection).await?,
-        service::all(connection).await?,
-    );
+    let roles = role_reports::all(connection).await?;
+    let services = service::all(connection).await?;
     if let Some(trouble) = plan::trouble(&roles, &all_services(connection).await?) {
         return Err(Error::InvalidInput(format!(
             "a drill requires a healthy cluster; {trouble}"

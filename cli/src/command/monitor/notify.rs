@@ -94,10 +94,8 @@ pub(crate) struct Add {
 
 impl Add {
     fn request(self) -> Result<PutChannelRequest, Error> {
-        let (kind, destination) = (
-            self.kind.to_lowercase(),
-            secret_argument("the URL or key", self.destination)?,
-        );
+        let kind = self.kind.to_lowercase();
+        let destination = secret_argument("the URL or key", self.destination)?;
         let (url, routing_key) = match self.events_url {
             url if kind == ChannelKind::PagerDuty.name() => (url, Some(destination)),
             None => (Some(destination), None),

@@ -312,10 +312,8 @@ impl Subject {
                 } else {
                     "not connected"
                 };
-                let (name, tasks) = (
-                    display::instance_name(instance),
-                    state.live_tasks_on(id).count(),
-                );
+                let name = display::instance_name(instance);
+                let tasks = state.live_tasks_on(id).count();
                 format!(
                     "Instance {name} is {}, and its agent is {agent}. Tasks on it: {tasks}.",
                     status(&instance.status)

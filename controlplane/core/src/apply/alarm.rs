@@ -35,10 +35,8 @@ impl ClusterState {
             );
             status.note(HistoryKind::StateUpdate, summary, at);
             for (index, url) in change.urls.into_iter().enumerate() {
-                let (id, transition) = (
-                    format!("{}-{index}", self.version),
-                    change.transition.clone(),
-                );
+                let id = format!("{}-{index}", self.version);
+                let transition = change.transition.clone();
                 status.owe(AlarmCall {
                     id,
                     url,

@@ -81,10 +81,8 @@ impl ClusterState {
             else {
                 continue;
             };
-            let (id, docker) = (
-                VolumeId::new(&task.cluster, name),
-                definition.content.docker_volume(declared),
-            );
+            let id = VolumeId::new(&task.cluster, name);
+            let docker = definition.content.docker_volume(declared);
             // A second cluster must not get an empty copy of a local file system. Its task fails instead.
             let is_taken = document::is_stored::<FileSystem>(self, &id.name)
                 && self.volumes.keys().any(|other| other.name == id.name);

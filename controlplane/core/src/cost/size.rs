@@ -32,10 +32,8 @@ pub(super) fn propose(
         let size = crate::state::task_definition::fargate::size_for(cpu, memory)?;
         (content.cpu_units, content.memory_mib) = (Some(size.0), Some(size.1));
     }
-    let (cpu, memory) = (
-        content.cpu_units.unwrap_or(cpu),
-        content.memory_mib.unwrap_or(memory),
-    );
+    let cpu = content.cpu_units.unwrap_or(cpu);
+    let memory = content.memory_mib.unwrap_or(memory);
     for container in &mut content.containers {
         container.cpu_units = scaled(container.cpu_units, cpu, old.cpu_units);
         if let Some(reserved) = container.memory_reservation_mib.or(container.memory_mib) {

@@ -94,10 +94,8 @@ impl DaemonPass<'_, '_> {
         let Some(definition) = state.task_definitions.get(&deployment.task_definition) else {
             return;
         };
-        let (kind, needed) = (
-            Kind::Deployment(&service.id, deployment.id),
-            definition.reservation(),
-        );
+        let kind = Kind::Deployment(&service.id, deployment.id);
+        let needed = definition.reservation();
         let occupied = kind.occupied(state, &service.id.cluster);
         // The instances were selected for the newest revision, but an older one may have stricter requirements.
         let required = service.requirements(deployment.id, definition);

@@ -41,10 +41,8 @@ pub fn begin(state: &ClusterState, service: &Service, now: Timestamp) -> Option<
         return None;
     }
     if !service.spec.settings.is_daemon() {
-        let (mut scratch, demand) = (
-            Scratch::without_holds(state),
-            Demand::of_service(state, service, deployment.id, definition),
-        );
+        let mut scratch = Scratch::without_holds(state);
+        let demand = Demand::of_service(state, service, deployment.id, definition);
         let mut places = scratch.places(&demand);
         hosts.extend(
             (0..service.spec.desired_count)

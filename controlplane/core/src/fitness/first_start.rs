@@ -21,10 +21,8 @@ pub fn deadline(state: &ClusterState, service: &Service, task: &Task) -> Option<
     {
         return None;
     }
-    let (spec, definition) = (
-        &service.spec,
-        &state.task_definitions.get(&task.task_definition)?.content,
-    );
+    let spec = &service.spec;
+    let definition = &state.task_definitions.get(&task.task_definition)?.content;
 
     let is_only_writer = (spec.desired_count == 1 || definition.has_replica_volumes())
         && !spec.settings.is_daemon()

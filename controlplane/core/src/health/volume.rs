@@ -99,10 +99,8 @@ fn availability(state: &ClusterState, id: &VolumeId, volume: &Volume, now: Times
         )
     };
     if !state.is_connected(&volume.container_instance) {
-        let (snapshot, failover) = (
-            state.newest_off_host_snapshot(id),
-            id.step(VolumeStep::FailOver),
-        );
+        let snapshot = state.newest_off_host_snapshot(id);
+        let failover = id.step(VolumeStep::FailOver);
         let is_failing_over = job.is_some_and(|job| matches!(job.kind, JobKind::Failover { .. }));
         let host = state.container_instances.get(&volume.container_instance);
         let is_gone = host.is_none_or(|host| host.status == InstanceStatus::Inactive);
@@ -143,10 +141,8 @@ fn availability(state: &ClusterState, id: &VolumeId, volume: &Volume, now: Times
             Some(format!("Its host is disconnected. {advice}{obstacle}")),
         );
     }
-    let (failure, retry) = (
-        volume.protection.snapshot_failure.as_ref(),
-        id.step(VolumeStep::Snapshot),
-    );
+    let failure = volume.protection.snapshot_failure.as_ref();
+    let retry = id.step(VolumeStep::Snapshot);
     row.unless(
         Health::Changing,
         job.map(|job| format!("A {} is in progress.", job.kind.name())),

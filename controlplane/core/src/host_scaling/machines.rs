@@ -226,10 +226,8 @@ impl Pass<'_> {
 
     /// Returns whether the machine stays in the record.
     fn track_unregistered(&mut self, machine: &mut Machine, terminating: bool) -> bool {
-        let (is_listed, age) = (
-            machine.unlisted_since.is_none(),
-            self.now.since(machine.since),
-        );
+        let is_listed = machine.unlisted_since.is_none();
+        let age = self.now.since(machine.since);
         let has_data = machine
             .instance
             .as_ref()

@@ -23,10 +23,8 @@ pub fn of_hosts(
         .collect();
     // Most hosts have no route near any subnet, and so have problems only with the hosts that they probe.
     let subnets = members.iter().map(|member| member.subnet.0);
-    let (lowest, highest) = (
-        subnets.clone().min().unwrap_or_default(),
-        subnets.max().unwrap_or_default(),
-    );
+    let lowest = subnets.clone().min().unwrap_or_default();
+    let highest = subnets.max().unwrap_or_default();
     let hosts = Vec::from_iter(members.iter().map(|member| {
         let may_overlap = member.facts.networks.iter().any(|network| {
             network.network() <= highest.broadcast() && network.broadcast() >= lowest.network()

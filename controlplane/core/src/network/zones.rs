@@ -201,10 +201,8 @@ pub fn ambiguous_names(state: &ClusterState) -> BTreeSet<String> {
             .copied()
             .or(selected.get(&record.value))
             .filter(|_| record.r#type == "CNAME");
-        let (intended, actual) = (
-            target_balancer(&record).or(by_cname)?,
-            selected.get(&record.name)?,
-        );
+        let intended = target_balancer(&record).or(by_cname)?;
+        let actual = selected.get(&record.name)?;
         let listener = state.listeners_of(intended).find(|listener| {
             state
                 .listeners_of(actual)

@@ -58,10 +58,8 @@ fn pairs(state: &ClusterState) -> BTreeMap<&str, &str> {
         .filter(|service| service.is_scalable());
     for balancer in services.flat_map(|service| &service.spec.load_balancers) {
         if let Some(advanced) = &balancer.advanced {
-            let (one, other) = (
-                balancer.target_group.as_str(),
-                advanced.alternate_target_group.as_str(),
-            );
+            let one = balancer.target_group.as_str();
+            let other = advanced.alternate_target_group.as_str();
             pairs.extend([(one, other), (other, one)]);
         }
     }

@@ -37,10 +37,8 @@ pub(crate) fn choose<'a>(
 ) -> Vec<&'a Task> {
     let primary = service.primary();
     // Indexing is safe: a revision exists while a deployment uses it, and an instance while it has tasks.
-    let (definition, instances) = (
-        &state.task_definitions[&primary.task_definition],
-        &state.container_instances,
-    );
+    let definition = &state.task_definitions[&primary.task_definition];
+    let instances = &state.container_instances;
     let demand = Demand::of_service(state, service, primary.id, definition);
     let mut left: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (task, healthy) in candidates {

@@ -40,10 +40,8 @@ pub(super) fn may_repeat(state: &ClusterState, service: &Service, now: Timestamp
 
 /// A rollback has nothing to return to, and a user's own threshold governs a deployment until it completes.
 fn judged<'a>(state: &'a ClusterState, service: &'a Service) -> Vec<Crash<'a>> {
-    let (primary, breaker) = (
-        service.primary(),
-        service.spec.deployment_configuration.circuit_breaker,
-    );
+    let primary = service.primary();
+    let breaker = service.spec.deployment_configuration.circuit_breaker;
     let is_off = breaker.is_some_and(|breaker| {
         !breaker.enable || breaker.threshold.is_some() && service.deployment_in_progress().is_some()
     });

@@ -68,10 +68,8 @@ pub fn off_host_store(state: &ClusterState, id: &VolumeId) -> Option<Store> {
             .map(|volume| &volume.container_instance),
     );
     hosts.sort_by_cached_key(|host| {
-        let (stored, has_volume) = (
-            repositories.get(&Some(&host.id)).copied(),
-            with_volumes.contains(&host.id),
-        );
+        let stored = repositories.get(&Some(&host.id)).copied();
+        let has_volume = with_volumes.contains(&host.id);
         (
             host.status != InstanceStatus::Active,
             current != Some(&host.id),

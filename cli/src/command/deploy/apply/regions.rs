@@ -44,10 +44,8 @@ pub(crate) async fn run(
         eprintln!("region {region}:");
         let outcome = Box::pin(apply_and_watch(connection, region, apply, project, bake)).await;
         outcome.inspect_err(|_| {
-            let (done, left) = (
-                listed(&apply.regions[..at]),
-                listed(&apply.regions[at + 1..]),
-            );
+            let done = listed(&apply.regions[..at]);
+            let left = listed(&apply.regions[at + 1..]);
             eprintln!("stopped in region {region}; applied: {done}; not applied: {left}");
         })?;
     }

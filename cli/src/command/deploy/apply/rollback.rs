@@ -34,10 +34,8 @@ pub(in crate::command) async fn run(
     connection: &Connection,
     rollback: Rollback,
 ) -> Result<(), Error> {
-    let (target, flags) = (
-        rollback.selection.require(connection).await?,
-        &rollback.flags,
-    );
+    let target = rollback.selection.require(connection).await?;
+    let flags = &rollback.flags;
     let connection = &target.connection;
     target.announce("rolling back");
     if target.name != target.production {

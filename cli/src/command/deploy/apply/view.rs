@@ -68,10 +68,8 @@ pub(super) fn images<'a>(images: impl IntoIterator<Item = &'a String>) -> String
 /// Sums up a release in one line, such as `change web, worker; run migrate`.
 pub(super) fn summary(release: &Release) -> String {
     let is_workload = |step: &ReleaseStep| ["service", "job", "schedule"].contains(&step.kind());
-    let (has_workloads, prefix) = (
-        release.steps.iter().any(is_workload),
-        format!("{}-", release.project()),
-    );
+    let has_workloads = release.steps.iter().any(is_workload);
+    let prefix = format!("{}-", release.project());
     let mut by_action = BTreeMap::<_, Vec<_>>::new();
     for step in release
         .steps

@@ -104,10 +104,8 @@ async fn read_stack(aws: &Aws, name: &str) -> anyhow::Result<SourceStack> {
         .into_keys()
     {
         let resource = find(&name).expect("the inventory has only the resources that exist");
-        let (type_name, id) = (
-            text(&resource["resourceType"]),
-            text(&resource["physicalResourceId"]),
-        );
+        let type_name = text(&resource["resourceType"]);
+        let id = text(&resource["physicalResourceId"]);
 
         let attributes = match derive(&type_name, &id, &stack_id) {
             Some(attributes) => attributes,

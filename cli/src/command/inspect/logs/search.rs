@@ -82,10 +82,8 @@ impl Printer {
             let mut events =
                 Vec::from_iter(found.before.iter().chain(&found.event).chain(&found.after));
             if self.has_context {
-                let (log, all) = (
-                    (found.task().to_owned(), found.container().to_owned()),
-                    events.len(),
-                );
+                let log = (found.task().to_owned(), found.container().to_owned());
+                let all = events.len();
                 let printed = self.printed.insert(
                     log.clone(),
                     events.iter().copied().map(LogEvent::offset).collect(),

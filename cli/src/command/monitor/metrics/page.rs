@@ -45,10 +45,8 @@ pub(super) fn curves(metrics: &[Curves], since: &str) -> String {
 
 fn row(curves: &Curves, series: &MetricSeries) -> [String; 6] {
     let values = || series.values.iter().copied();
-    let (min, max) = (
-        values().fold(f64::NAN, f64::min),
-        values().fold(f64::NAN, f64::max),
-    );
+    let min = values().fold(f64::NAN, f64::min);
+    let max = values().fold(f64::NAN, f64::max);
     // The scale runs from zero (or a negative minimum) to the maximum. Each bar shows the peak of its interval.
     let (floor, start) = (min.min(0.0), curves.answer.start());
     let span = curves.answer.end().saturating_sub(start) + 1;

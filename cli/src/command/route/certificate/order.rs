@@ -164,10 +164,8 @@ pub(in crate::command) async fn until_issued(
         if std::mem::take(&mut is_first) && order.failures() > 0 {
             renew(connection, arn).await?;
         } else if order.failures() >= ATTEMPTS || is_postponed || begun.elapsed() > ISSUE_TIMEOUT {
-            let (name, why) = (
-                certificate.domain_name(),
-                order.failure.as_deref().unwrap_or("no answer"),
-            );
+            let name = certificate.domain_name();
+            let why = order.failure.as_deref().unwrap_or("no answer");
             return Err(Error::InvalidInput(format!(
                 "the certificate for {name} was not issued: {why}\nhint: {}",
                 hint(why)

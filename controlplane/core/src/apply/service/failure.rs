@@ -55,10 +55,8 @@ impl ClusterState {
                 downgrade::is_unsafe(self, service, &target.task_definition)
             });
         let rollback = rollback.filter(|_| !pauses);
-        let (deployment, shifted) = (
-            service.primary().id,
-            service.primary().progress.keeps_old_tasks(),
-        );
+        let deployment = service.primary().id;
+        let shifted = service.primary().progress.keeps_old_tasks();
         // Existing raft logs contain circuit breaker rollbacks that replace every task, and must replay identically.
         // They predate the minimum ready time.
         let adopts = shifted
@@ -120,10 +118,8 @@ impl ClusterState {
     /// Lets the rollback that a user or a release has just begun adopt the tasks that equal its own.
     pub(super) fn adopt_equal_tasks(&mut self, id: &ServiceId) {
         let service = &self.services[id];
-        let (rollback, connectivity) = (
-            service.primary(),
-            Connectivity::from_settings(&service.spec.settings),
-        );
+        let rollback = service.primary();
+        let connectivity = Connectivity::from_settings(&service.spec.settings);
         let equal = service.deployments.iter().skip(1).find(|older| {
             older.rollout_state == RolloutState::Completed
                 && (&older.task_definition, &older.images, older.alternate)

@@ -87,10 +87,8 @@ impl ClusterState {
         at: Timestamp,
     ) -> Result<(), Rejection> {
         let volume = self.volume(id)?;
-        let (host, mut protection) = (
-            volume.container_instance.clone(),
-            Protection::clone(&volume.protection),
-        );
+        let host = volume.container_instance.clone();
+        let mut protection = Protection::clone(&volume.protection);
         for (name, value) in settings {
             match value {
                 Some(value) => {
