@@ -159,7 +159,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
             if scaling::find(connection, &service).await.is_ok() {
                 let cluster = connection.cluster.as_deref().unwrap_or("default");
                 eprintln!(
-                    "note: the service's auto scaling and its alarms are kept, and apply to the next service of this name\nhint: to delete them, run `ctl scaling delete {service} --cluster {cluster}`"
+                    "note: its auto scaling and alarms are kept for the next service of this name; to delete them, run `ctl scaling delete {service} --cluster {cluster}`"
                 );
             }
             connection.show(&response, |response| {

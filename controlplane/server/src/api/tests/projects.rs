@@ -230,8 +230,8 @@ async fn a_project_is_deleted_with_the_auto_scaling_of_its_present_and_former_se
             .ok("application-autoscaling:RegisterScalableTarget", target)
             .await;
         let alarm = json!({
-            "AlarmName": format!("{id}/out"), "Namespace": "AWS/ECS", "MetricName": "CPUUtilization", "Statistic": "Average",
-            "Period": 60, "EvaluationPeriods": 1, "Threshold": 70, "ComparisonOperator": "GreaterThanThreshold",
+            "AlarmName": format!("{id}/out"), "Namespace": "AWS/ECS", "MetricName": "Unknown", "Statistic": "Sum",
+            "Threshold": 1, "ComparisonOperator": "GreaterThanThreshold",
         });
         server.ok("cloudwatch:PutMetricAlarm", alarm).await;
     }

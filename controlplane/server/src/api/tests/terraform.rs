@@ -218,7 +218,8 @@ async fn an_error_is_shown_only_if_no_stand_in_can_have_caused_it() {
         let findings = response.unwrap().findings;
         Vec::from_iter(findings.iter().map(|finding| finding.message().to_owned())).join("\n")
     };
-    let providers = json!({"cluster_name": "default", "capacity_providers": ["ASG"]});
+    let providers = json!({"cluster_name": "default", "capacity_providers": ["ASG"],
+        "default_capacity_provider_strategy": [{"capacity_provider": "ASG", "weight": 1}]});
 
     let text = messages(json!({"aws_ecs_cluster_capacity_providers.a": providers})).await;
     assert!(text.contains("'ASG' was not found"), "{text}");
