@@ -9,7 +9,7 @@
 //   plan      the request of `ctl plan`     effect    what follows, where no plan can tell
 //   danger    it asks once more
 
-import { quote, sh } from "./format.js";
+import { plural, quote, sh } from "./format.js";
 
 function updateService({ cluster, service }, label, flags, change) {
   const update = { cluster, service, ...change };
@@ -22,7 +22,16 @@ export const scale = (of, desiredCount) => updateService(of, "Scale", sh`--desir
 export const deploy = (of, taskDefinition) =>
   updateService(of, `Deploy ${taskDefinition}`, sh`--task-definition ${taskDefinition}`, { taskDefinition });
 
-export const redeploy = (of) => updateService(of, "Replace all tasks", "--force-new-deployment", { forceNewDeployment: true });
+export const redeploy = (of) => ({
+  ...updateService(of, "Replace all tasks", "--force-new-deployment", { forceNewDeployment: true }),
+  effect: "The new tasks get the current values of secrets. If an image's tag has moved, they run the new image.",
+});
+
+/** Keeps the images. Otherwise a tag that has moved would deploy an image that no release lists. */
+export const restart = (of, project) => ({
+  ...updateService(of, "Restart", "", { forceNewDeployment: true, keepImages: true }),
+  command: sh`ctl restart ${of.service} -p ${project} --cluster ${of.cluster}`,
+});
 
 /** The rollback that the server has chosen. There is none when the service has no earlier revision. */
 export function rollBack(of, { rollback }) {
@@ -54,18 +63,25 @@ export const resume = ({ cluster, service }, { serviceDeploymentArn }, { hookId 
 });
 
 /** Auto scaling belongs to the service's name, so it would outlive the service. */
-export function deleteService({ cluster, service }, hasScaling) {
+export function deleteService({ cluster, service }, { hasScaling, runningCount, listeners, project }) {
   const first = hasScaling ? [endScaling({ cluster, service })] : [];
+  const effects = [
+    `The service stops its ${plural(runningCount, "running task")}.`,
+    listeners.length > 0 && `It no longer serves ${listeners.map(({ loadBalancer, port }) => `${loadBalancer}:${port}`).join(", ")}.`,
+    hasScaling && "Its auto scaling is deleted too.",
+    "Its task definitions, volumes and logs are kept.",
+    project && `The other resources of project ${project} are kept.`,
+  ];
   return {
     label: "Delete service",
     danger: true,
     command: [...first.map(({ command }) => command), sh`ctl service delete ${service} --force --cluster ${cluster}`].join("\n"),
     calls: [...first.flatMap(({ calls }) => calls), ["ecs:DeleteService", { cluster, service, force: true }]],
-    effect: "All its tasks drain and stop. Its task definitions, volumes and logs are kept.",
+    effect: effects.filter(Boolean).join(" "),
   };
 }
 
-export const endScaling = ({ cluster, service }) => ({
+export const endScaling = ({ cluster, service }, rules = []) => ({
   label: "Turn off auto scaling",
   danger: true,
   command: sh`ctl scaling delete ${service} --cluster ${cluster}`,
@@ -75,7 +91,7 @@ export const endScaling = ({ cluster, service }) => ({
       { ServiceNamespace: "ecs", ScalableDimension: "ecs:service:DesiredCount", ResourceId: `service/${cluster}/${service}` },
     ],
   ],
-  effect: "Its scaling policies and scheduled actions are deleted. The number of tasks stays as it is.",
+  effect: `This deletes ${rules.join(", ") || "its scaling policies and scheduled actions"}. The number of tasks stays as it is.`,
 });
 
 export const stopTask = (cluster, task, service) => ({
@@ -93,6 +109,7 @@ export const drain = (cluster, id) => ({
   danger: true,
   command: sh`ctl instance drain ${id} --cluster ${cluster}`,
   calls: setStatus(cluster, id, "DRAINING"),
+  effect: "The host accepts no new tasks until you activate it.",
 });
 
 export const activate = (cluster, id) => ({

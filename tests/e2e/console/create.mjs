@@ -90,6 +90,7 @@ async function autoScaling(page) {
   await fill(page, "Desired count", 3);
   await see(region(page, "Number of tasks"), "Auto scaling keeps this service at 1 to 10 tasks");
 
+  await see(region(page, "Number of tasks"), "This deletes scaling policy cpu.");
   await press(page, "Turn off auto scaling");
   await press(page, "Yes, turn off auto scaling");
   await eventually("the end of auto scaling", () => !alarms().length);
@@ -141,7 +142,7 @@ async function maskedVariables(page) {
 /** @param {Page} page */
 async function deleteService(page) {
   await visit(page, "service/production/worker/change");
-  await button(page, "Turn off auto scaling").waitFor();
+  await see(region(page, "Restart or delete"), "Its auto scaling is deleted too.");
   await press(page, "Delete service");
   await press(page, "Yes, delete service");
   await eventually("the deletion of its alarms", () => !alarms().length);

@@ -41,6 +41,29 @@ async function planBesideCrash(page) {
 }
 
 /** @param {Page} page */
+async function restartKeepsImages(page) {
+  let sent = "";
+  page.on("websocket", (socket) => socket.on("framesent", ({ payload }) => (sent += payload)));
+  await page.reload();
+  await press(page, "Restart shop-web");
+  await see(page.getByRole("dialog"), "ctl restart shop-web -p shop");
+  await see(page.getByRole("dialog"), "Would start 1 task and stop 1");
+  assert.match(sent, /keepImages\W+true/);
+  await press(page, "Cancel");
+}
+
+/**
+ * The cluster has one host, so no other service could start a task during its drain. The plan is therefore made up.
+ * @param {Page} page
+ */
+async function drainBesideCrash(page) {
+  const moves = [{ service: "web" }, { service: "crash" }, { service: "batch", displaced: true }];
+  const plan = { moves, services: moves.map(({ service }) => ({ service })) };
+  const shown = await page.evaluate(`import("./parts/plan.js").then(({ ofServices }) => ofServices(${JSON.stringify(plan)}, ["web"]))`);
+  assert.deepEqual(shown, { moves: [moves[0], moves[2]], services: [{ service: "web" }, { service: "batch" }] });
+}
+
+/** @param {Page} page */
 async function searchNamesProject(page) {
   await follow(page, "Search logs");
   await see(page, "shop-web in project shop");
@@ -51,5 +74,5 @@ up("v1", "true");
 assert.throws(() => up("v2", "echo no such column; exit 3"));
 await story(async (/** @type {() => Promise<Page>} */ open) => {
   const page = await open();
-  for (const step of [failedMigration, planBesideCrash, searchNamesProject]) await step(page);
+  for (const step of [failedMigration, planBesideCrash, restartKeepsImages, drainBesideCrash, searchNamesProject]) await step(page);
 });

@@ -12,15 +12,17 @@ import { Timeline } from "../parts/timeline.js";
 import { useUsage } from "../parts/usage.js";
 import { html } from "../view.js";
 
-function Plans({ cluster, id, isActive, refresh }) {
+function Plans({ cluster, id, isActive, tasks, refresh }) {
+  // An incomplete list of tasks would hide services that the change affects.
+  const services = !tasks.omitted && tasks.rows.filter((task) => task.service && !task.stopped).map((task) => task.service);
   return html`
     <div class="columns">
       <${Section} title=${isActive ? "If it is drained" : "Remaining drain steps"}>
-        <${Plan} request=${{ cluster, drainedInstances: [id] }} refresh=${refresh} />
+        <${Plan} request=${{ cluster, drainedInstances: [id] }} hostServices=${services} refresh=${refresh} />
         <${Action} action=${isActive ? actions.drain(cluster, id) : actions.activate(cluster, id)} />
       <//>
       <${Section} title="If it is lost">
-        <${Plan} request=${{ cluster, lostInstances: [id] }} refresh=${refresh} />
+        <${Plan} request=${{ cluster, lostInstances: [id] }} hostServices=${services} refresh=${refresh} />
         <${Command} text=${sh`ctl plan loss ${id} --cluster ${cluster}`} />
       <//>
     </div>
@@ -33,7 +35,7 @@ export function Instance({ path: [cluster, id], overview, query }) {
   const usage = Object.fromEntries(Object.entries(useUsage(id).columns).map(([name, cell]) => [name, row && cell(row)]));
   const draw = ({ instance: { status, versionInfo }, address, tasks }) => html`
     <div class="card"><${Facts} of=${{ Status: status, Address: address, ...usage, Reservations: row?.detail, Agent: versionInfo?.agentVersion }} /></div>
-    ${row && html`<${Plans} cluster=${cluster} id=${id} isActive=${status === "ACTIVE"} refresh=${row.health} />`}
+    ${row && html`<${Plans} cluster=${cluster} id=${id} isActive=${status === "ACTIVE"} tasks=${tasks} refresh=${row.health} />`}
     <${Section} title="Tasks"><${Tasks} ...${tasks} withService /><//>
   `;
   return html`

@@ -14,7 +14,7 @@ import { Log } from "../parts/search.js";
 import { Facts, Failure, Loaded, Page, Section, Tabs } from "../parts/page.js";
 import { externalLink } from "../parts/resources.js";
 import { Comparison, useDefinition, useRevisions } from "../parts/revisions.js";
-import { useScalingRange } from "../parts/scaling.js";
+import { useScaling, useScalingRules } from "../parts/scaling.js";
 import { Timeline } from "../parts/timeline.js";
 import { NOT_MEASURED, isHttp } from "../parts/traffic.js";
 import { go, link } from "../route.js";
@@ -40,7 +40,7 @@ function Status({ of, row, view: { service, tasks, listeners, deployments, urls 
     Revision: html`<a href=${link(["definitions", revision.split(":")[0]], { to: revision })}>${revision}</a>`,
     "Running revision": serving !== revision && serving,
     Tasks: `${service.runningCount} running, ${service.pendingCount} pending, ${service.desiredCount} desired`,
-    "Auto scaling": useScalingRange(of),
+    "Auto scaling": useScaling(of).range,
     Listeners: listeners.length > 0 && listeners.map(describeListener),
     "Last deployment":
       deployments[0] && html`<a href=${deploymentLink(deployments[0])}><${DeploymentBadge} deployment=${deployments[0]} /></a>`,
@@ -73,12 +73,15 @@ function History({ of, row, view }) {
   `;
 }
 
-function Change({ of, row, view: { service } }) {
+function Change({ of, row, view: { service, listeners } }) {
   const current = lastPart(service.taskDefinition);
   const { data: revisions = [current], error } = useRevisions(current.split(":")[0], current);
   const [desired = service.desiredCount, setDesired] = useState();
   const [revision = revisions[0] ?? current, setRevision] = useState();
-  const scaling = useScalingRange(of);
+  const scaling = useScaling(of);
+  const rules = useScalingRules(of);
+  const { runningCount } = service;
+  const remove = actions.deleteService(of, { hasScaling: Boolean(scaling.range), runningCount, listeners, project: row.project });
   const follow = ([{ service }]) => go(["deployment", of.cluster, of.service, lastPart(service.deployments[0].id)]);
   return html`
     <${Section} title="Revision">
@@ -97,13 +100,13 @@ function Change({ of, row, view: { service } }) {
           <${Action} action=${actions.scale(of, desired)} disabled=${desired === "" || Number(desired) === service.desiredCount} refresh=${row.detail}>
             <${Field} type="number" label="Desired count" min="0" required value=${desired} onValue=${setDesired} />
           <//>
-          ${scaling && html`<${Action} action=${actions.endScaling(of)} />`}
+          ${scaling.range && html`<${Action} action=${actions.endScaling(of, rules)} />`}
         <//>
       `
       }
       <${Section} title="Restart or delete">
         <${Action} action=${actions.redeploy(of)} refresh=${row.detail} onDone=${follow} />
-        <${Action} action=${actions.deleteService(of, Boolean(scaling))} onDone=${() => go([""])} />
+        <${Action} action=${remove} disabled=${scaling.isLoading} onDone=${() => go([""])} />
       <//>
     </div>
   `;

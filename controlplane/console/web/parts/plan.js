@@ -4,7 +4,7 @@ import { useCall } from "../data.js";
 import { duration, plural, shortId } from "../format.js";
 import { html } from "../view.js";
 import { Loaded, Table } from "./page.js";
-import { useScalingRange } from "./scaling.js";
+import { useScaling } from "./scaling.js";
 
 const MOST_WARNINGS = 5;
 
@@ -38,18 +38,20 @@ function summary({ moves, omittedMoves, services }) {
   return `Would start ${omittedMoves ? "at least " : ""}${plural(starts, "task")} and stop ${stops}${fewest}.`;
 }
 
-/** The server simulates the whole cluster. Of other services, a service's update causes only the displacements. */
-function ofService(plan, service) {
-  const moves = plan.moves.filter((move) => move.service === service || move.displaced);
-  const isAffected = (outcome) => outcome.service === service || moves.some((move) => move.service === outcome.service);
+/** The server simulates the whole cluster. In other services than the given ones, a change causes only the displacements. */
+export function ofServices(plan, services) {
+  const moves = plan.moves.filter((move) => services.includes(move.service) || move.displaced);
+  const isAffected = (outcome) => services.includes(outcome.service) || moves.some((move) => move.service === outcome.service);
   return { ...plan, moves, services: plan.services.filter(isAffected) };
 }
 
-export function Plan({ request, refresh }) {
+/** `hostServices` are the services on the host that is drained or lost. */
+export function Plan({ request, hostServices, refresh }) {
   const { update } = request;
-  const scaling = useScalingRange(update?.desiredCount !== undefined && update);
+  const services = update ? [update.service] : hostServices;
+  const scaling = useScaling(update?.desiredCount !== undefined && update).range;
   const draw = (whole) => {
-    const plan = update ? ofService(whole, update.service) : whole;
+    const plan = services ? ofServices(whole, services) : whole;
     const all = warnings(plan);
     return html`
       ${scaling && html`<p class="note degraded">Auto scaling keeps this service at ${scaling}, and can undo this change.</p>`}

@@ -16,7 +16,7 @@ import { offHostCopy, volumeStatus } from "../manage/volumes.js";
 /** @import {Change, Form} from "../../parts/dialog.js" */
 /** @import {Result} from "../../parts/resources.js" */
 /** @import {Summary as Volume} from "../manage/volumes.js" */
-/** @import {Revision, TabProperties, Workload} from "../project.js" */
+/** @import {ProjectId, Revision, TabProperties, Workload} from "../project.js" */
 /** @typedef {{containerDefinitions: {image: string}[], volumes?: {name: string}[]}} Definition */
 
 const MAX_TASK_MARKS = 12;
@@ -24,10 +24,16 @@ const MAX_TASK_MARKS = 12;
 /** @type {(action: object, effect: string) => Change} */
 const withEffect = (action, effect) => /** @type {Change} */ ({ ...action, effect });
 
-/** @type {(cluster: string, workload: Workload) => Record<string, Form>} */
-function serviceForms(cluster, { name: service, desiredCount }) {
+/** @type {(id: ProjectId, workload: Workload) => Record<string, Form>} */
+function serviceForms({ cluster, project }, { name: service, desiredCount }) {
   return {
-    Restart: { change: () => withEffect(actions.redeploy({ cluster, service }), "The new tasks get the current values of secrets.") },
+    Restart: {
+      change: () =>
+        withEffect(
+          actions.restart({ cluster, service }, project),
+          "The new tasks run the same images, and get the current values of secrets.",
+        ),
+    },
     Scale: {
       initial: { count: String(desiredCount) },
       fields: (field) => field("count", "Tasks", { type: "number", min: 0 }),
@@ -74,21 +80,21 @@ function images({ name, taskDefinition }, revisions, definition) {
   return line(definition?.containerDefinitions[0].image ?? taskDefinition, isStopped ? " (not running)" : "");
 }
 
-/** @type {(cluster: string, service: Workload, health: string, images: unknown) => unknown} */
-function serviceNode(cluster, service, health, images) {
+/** @type {(id: ProjectId, service: Workload, health: string, images: unknown) => unknown} */
+function serviceNode(id, service, health, images) {
   const { name, runningCount, desiredCount } = service;
   // A deployment runs extra tasks.
   const total = Math.max(runningCount, desiredCount);
   const mark = (/** @type {unknown} */ _, /** @type {number} */ index) => html`<i class=${index < runningCount && "running"} />`;
   return html`
     <div class="node service">
-      <div class="heading"><b><a href=${link(["service", cluster, name])}>${name}</a></b><${Badge} health=${health} /></div>
+      <div class="heading"><b><a href=${link(["service", id.cluster, name])}>${name}</a></b><${Badge} health=${health} /></div>
       ${images}
       <div class="heading">
         <small class="tasks">
           ${Array.from({ length: Math.min(total, MAX_TASK_MARKS) }, mark)} ${runningCount} of ${plural(total, "task")}
         </small>
-        ${rowButtons(name, serviceForms(cluster, service))}
+        ${rowButtons(name, serviceForms(id, service))}
       </div>
     </div>
   `;
@@ -126,7 +132,8 @@ const lane = (key, health, routes, node, volumes) => html`
 `;
 
 /** @param {TabProperties} properties */
-export function Diagram({ id: { cluster }, description: { project, workloads, revisions }, overview }) {
+export function Diagram({ id, description: { project, workloads, revisions }, overview }) {
+  const { cluster } = id;
   const services = workloads.filter(({ kind }) => kind === "service");
   const definitions = useDefinitions(services);
   /** @type {Result<Volume[]>} */
@@ -146,7 +153,7 @@ export function Diagram({ id: { cluster }, description: { project, workloads, re
     .toSorted((a, b) => depth(a) - depth(b))
     .map((service) => {
       const health = findRow(overview, "service", cluster, service.name)?.health ?? "idle";
-      const node = serviceNode(cluster, service, health, images(service, revisions, definitions.data?.get(service.name)));
+      const node = serviceNode(id, service, health, images(service, revisions, definitions.data?.get(service.name)));
       return lane(service.name, health, service.urls?.map(routeNode) ?? [], node, mounts(service).map(drawVolume));
     });
   const jobLanes = workloads

@@ -112,7 +112,8 @@ const rollback = (id, release, workloads) => ({
     needs: releasePermission(id, workloads),
     release: rollbackRequest(id, release.number, Boolean(secrets)),
     effect:
-      "Completed jobs, such as migrations, are not undone. The next ctl up deploys your files again, but does not restore a removed variable.",
+      "Completed jobs, such as migrations, are not undone. The next ctl up deploys your files again, but does not restore a removed variable. " +
+      "To get one back, set it again or roll back to a release that has it.",
   }),
 });
 
