@@ -26,7 +26,7 @@ import {
 } from "./browser.mjs";
 import { HIDDEN, MARKUP, createResources, createStacks } from "./resources.mjs";
 
-/** @import {Page} from "playwright-core" */
+/** @import {Locator, Page} from "playwright-core" */
 
 const [port, webhookPort] = [await freePort(), await freePort()];
 const webhook = `http://127.0.0.1:${webhookPort}/${HIDDEN}`;
@@ -62,6 +62,20 @@ async function submit(page, name, values = {}, outcome) {
 }
 
 /**
+ * Opens a dialog, checks that it has a text, and cancels it.
+ * @type {(within: Page | Locator, name: string, text: string | RegExp, values?: Record<string, string>) => Promise<void>}
+ */
+async function preview(within, name, text, values = {}) {
+  await settled(within);
+  await press(within, name);
+  const dialog = within.getByRole("dialog");
+  for (const [label, value] of Object.entries(values)) await fill(dialog, label, value);
+  await see(dialog, text);
+  await press(dialog, "Cancel");
+  await dialog.waitFor({ state: "detached" });
+}
+
+/**
  * Calls an operation over the page's connection, and returns its error code.
  * @type {(page: Page, operation: string, input: object) => Promise<string>}
  */
@@ -88,11 +102,15 @@ async function routing(page) {
   await submit(page, "Add listener", { Port: await freePort(), Certificate: "shop.example" });
   await see(region(page, "HTTPS"), "shop.example");
   await inspect(page, "listeners");
+  await preview(page, `Delete main:${port}:10`, "if path is /admin/*, respond with 403");
   await submit(page, `Delete main:${port}:10`);
   assert.equal(ctl(`rule list main:${port}`).Rules.length, 1);
+  await preview(region(page, `HTTP ${port}`), "Delete listener", "forward to web");
+  await submit(page, "Delete load balancer", {}, "has no other route for requests to target group 'web'");
   await follow(page, "Overview");
   await region(page, "Health").getByRole("link", { name: "shop.example" }).click();
   await see(page, "Manual (imported)");
+  await preview(page, "Delete certificate", "in use by load balancer main");
   await inspect(page, "certificate");
 }
 
@@ -108,6 +126,8 @@ async function images(page) {
   await see(region(page, "Findings"), MARKUP);
   await inspect(page, "findings");
   await follow(page, "shop/web");
+  await preview(page, "Delete repository", "the repository and its 1 image");
+  await preview(page, "Delete 1.0", "with its tags: 1.0");
   await submit(page, "Delete 1.0");
   await see(page, "No images.");
 }
@@ -154,6 +174,10 @@ async function secretsAndVolumes(page) {
   await submit(page, "Delete uploads");
   await see(page, "No volumes.");
   await follow(page, "Secrets");
+  register("reader", { ...script("true"), secrets: [{ name: "PASSWORD", valueFrom: "prod/db" }] });
+  shell("ctl service create reader --task-definition reader --desired-count 0");
+  await submit(page, "Delete prod/db", {}, "Service reader in cluster default needs secret prod/db.");
+  shell("ctl service delete reader");
   await submit(page, "Delete prod/db");
   await see(page, "No secrets.");
 }
@@ -186,15 +210,18 @@ async function monitoring(page) {
   await visit(page, "manage/alarms");
   await see(page, "CPUUtilization > 90 for 5 min");
   await inspect(page, "alarms");
+  await preview(page, "Create alarm", "It removes the actions: Notify", { Name: "web-cpu" });
   await follow(page, "web-cpu");
   await see(page, `Notify http://127.0.0.1:${webhookPort}`);
   await inspect(page, "alarm");
+  await preview(page, "Delete alarm", "These actions no longer run: Notify");
   await submit(page, "Delete alarm");
   await see(page, "No alarms.");
 
   await follow(page, "Notifications");
   await submit(page, "Add channel", { Name: "on-call", URL: webhook });
   await submit(page, "Test on-call", {}, "The channel accepted the message.");
+  await preview(page, "Delete on-call", "It is the only channel");
   await submit(page, "Add silence", { Name: "web", Reason: MARKUP });
   await see(region(page, "Silences"), MARKUP);
   await inspect(page, "notifications");
@@ -221,6 +248,7 @@ async function servicesAndHosts(page) {
   await inspect(page, "usage");
   await visit(page, "manage/backups");
   await see(page, "The last backup succeeded");
+  await preview(page, "Turn off backups", `written to ${resolve("backups")}`);
   await inspect(page, "backups");
 }
 
@@ -268,7 +296,10 @@ async function people(page, open) {
   await button(viewer, "Run now").waitFor();
   await submit(viewer, "Delete schedule");
   await see(viewer, "No schedules.");
+  await see(page, "Operator in all clusters");
+  await preview(page, "Grant role", "Removes: Operator in all clusters.", { Name: "ana" });
   await submit(page, "Remove ana");
+  await see(page, "Removed ana and 0 access keys.");
   await title(viewer, "Log in");
 }
 

@@ -23,7 +23,7 @@ import { Field } from "./field.js";
  * @property {Values} [initial]
  * @property {(field: DrawField, values: Values) => unknown} [fields]
  * @property {(response: any) => unknown} [outcome] If it returns anything, the dialog stays open and shows that.
- * @property {() => void} [onDone]
+ * @property {(response: any) => void} [onDone]
  */
 
 /** @param {{form: Form, subject?: string, onClose: () => void}} properties */
@@ -47,7 +47,7 @@ function Dialog({ form, subject, onClose }) {
     const result = form.outcome?.(response);
     if (result) setOutcome(result);
     else close();
-    form.onDone?.();
+    form.onDone?.(response);
   }
 
   return html`
@@ -86,5 +86,11 @@ export const rowButtons = (subject, forms) => html`
   </div>
 `;
 
-/** @type {(change: Omit<Change, "danger">, onDone?: () => void) => Form} */
+/**
+ * Joins the sentences of an effect, leaving out those that do not apply.
+ * @type {(...parts: (string | false | undefined)[]) => string}
+ */
+export const sentences = (...parts) => parts.filter(Boolean).join(" ");
+
+/** @type {(change: Omit<Change, "danger">, onDone?: Form["onDone"]) => Form} */
 export const destructive = (change, onDone) => ({ change: () => ({ ...change, danger: true }), onDone });

@@ -1,7 +1,7 @@
 // Metric alarms and their history.
 
 import { duration, lastPart, plural, sh, time } from "../../format.js";
-import { DialogButton, destructive } from "../../parts/dialog.js";
+import { DialogButton, destructive, sentences } from "../../parts/dialog.js";
 import { Facts, Loaded, Page, Section } from "../../parts/page.js";
 import { badge, list, remark, useList } from "../../parts/resources.js";
 import { go, link } from "../../route.js";
@@ -28,6 +28,8 @@ import { resourceName, sentence } from "../../wording.js";
  * @property {number} [DatapointsToAlarm]
  * @property {boolean} [ActionsEnabled]
  * @property {string[]} [AlarmActions]
+ * @property {string[]} [OKActions]
+ * @property {string[]} [InsufficientDataActions]
  */
 
 /** @type {Record<string, string>} */
@@ -64,8 +66,17 @@ function describeAction(action) {
   return action.includes("rollback/") ? `Roll back ${lastPart(action)}` : `Notify ${resourceName(action)}`;
 }
 
-/** @type {(services: string[]) => Form} */
-const setAlarm = (services) => ({
+/**
+ * Returns a sentence that lists an alarm's actions in all states, if it has any.
+ * @type {(lead: string, alarm: MetricAlarm) => string | false}
+ */
+function listActions(lead, { AlarmActions = [], OKActions = [], InsufficientDataActions = [] }) {
+  const actions = new Set([...AlarmActions, ...OKActions, ...InsufficientDataActions].map(describeAction));
+  return actions.size > 0 && `${lead}: ${[...actions].join(", ")}.`;
+}
+
+/** @type {(services: string[], alarms: MetricAlarm[]) => Form} */
+const setAlarm = (services, alarms) => ({
   initial: { name: "", target: services[0], metric: "cpu", percent: "90", minutes: "5" },
   fields: (field) => [
     field("name", "Name", { hint: "An alarm with this name is replaced." }),
@@ -95,10 +106,12 @@ const setAlarm = (services) => ({
       ComparisonOperator: "GreaterThanThreshold",
       Threshold: Number(percent),
     };
+    const existing = alarms.find(({ AlarmName }) => AlarmName === name);
     return {
-      label: "Create alarm",
+      label: existing ? "Replace alarm" : "Create alarm",
       command: sh`ctl alarm set ${name} --service ${service} --when ${`${metric}>${percent} for ${minutes}m`} --cluster ${cluster}`,
       calls: [["cloudwatch:PutMetricAlarm", alarm]],
+      effect: existing && sentences(`This replaces the condition ${condition(existing)}.`, listActions("It removes the actions", existing)),
     };
   },
 });
@@ -121,7 +134,7 @@ export function Alarms({ overview }) {
     below: (alarm) => alarm.ActionsEnabled === false && remark("Its actions are disabled."),
     empty: "No alarms. An alarm reports when a service's metric crosses a threshold.",
   });
-  const create = services.length > 0 && html`<${DialogButton} form=${setAlarm(services)} />`;
+  const create = services.length > 0 && result.data && html`<${DialogButton} form=${setAlarm(services, result.data)} />`;
   return html`<${Page} title="Alarms" actions=${create}><div class="card">${table}</div><//>`;
 }
 
@@ -137,6 +150,7 @@ function Details(alarm) {
       label: `${verb} actions`,
       command: sh`ctl alarm ${verb.toLowerCase()} ${AlarmName}`,
       calls: [[`cloudwatch:${verb}AlarmActions`, input]],
+      effect: listActions(`This ${verb.toLowerCase()}s`, alarm) || "The alarm has no actions.",
     }),
   };
   const remove = destructive(
@@ -144,7 +158,7 @@ function Details(alarm) {
       label: "Delete alarm",
       command: sh`ctl alarm delete ${AlarmName}`,
       calls: [["cloudwatch:DeleteAlarms", input]],
-      effect: "Scaling and rollbacks that depend on it stop working.",
+      effect: sentences(listActions("These actions no longer run", alarm), "Deployments that watch this alarm no longer roll back for it."),
     },
     () => go(["manage", "alarms"]),
   );

@@ -6,18 +6,39 @@ import { Command } from "../../parts/action.js";
 import { DialogButton, destructive } from "../../parts/dialog.js";
 import { Facts, Loaded, Page, Section } from "../../parts/page.js";
 import { note, useResource } from "../../parts/resources.js";
-import { html } from "../../view.js";
+import { html, useState } from "../../view.js";
 
 /** @import {Form} from "../../parts/dialog.js" */
 /** @typedef {{everySeconds: number, destination: string, keep: number, lastBackupAt?: number, lastBackup?: string, trouble?: string}} BackupSchedule */
+/** @typedef {{volumes?: {name: string, newestSnapshot?: object}[], hostPaths?: {path: string}[], images?: string[]}} Gaps */
 
+const MAX_GAPS_LISTED = 10;
 const CONTENT = { volumes: "Include volumes", registry: "Include images", logs: "Include container logs" };
 
 /** @param {string} destination */
 const isBucket = (destination) => destination.startsWith("http");
 
-/** @type {(current?: BackupSchedule) => Form} */
-const setSchedule = (current) => ({
+/**
+ * Lists the data that the backups leave out, as `ctl backup schedule` does.
+ * @param {Gaps} gaps
+ */
+function gapNotes({ volumes = [], hostPaths = [], images = [] }) {
+  const kinds = {
+    volumes: volumes.map(({ name, newestSnapshot }) => `${name} (${newestSnapshot ? "has an" : "no"} off-host snapshot)`),
+    "writable host paths": hostPaths.map(({ path }) => path),
+    images,
+  };
+  return Object.entries(kinds)
+    .filter(([, names]) => names.length > 0)
+    .map(([kind, names]) => {
+      const more = names.length > MAX_GAPS_LISTED ? ` and ${names.length - MAX_GAPS_LISTED} more` : "";
+      return note("degraded", `The backups leave out these ${kind}: ${names.slice(0, MAX_GAPS_LISTED).join(", ")}${more}.`);
+    });
+}
+
+/** @type {(current: BackupSchedule | undefined, onDone: Form["onDone"]) => Form} */
+const setSchedule = (current, onDone) => ({
+  onDone,
   initial: {
     destination: current?.destination ?? "",
     hours: String(Math.ceil((current?.everySeconds ?? 86400) / 3600)),
@@ -56,12 +77,17 @@ const setSchedule = (current) => ({
   },
 });
 
-const TURN_OFF = destructive({
-  label: "Turn off backups",
-  command: "ctl backup schedule --off",
-  calls: [["PutBackupSchedule", {}]],
-  effect: "No more backups are written. Existing backups are kept.",
-});
+/** @type {(schedule: BackupSchedule, onDone: Form["onDone"]) => Form} */
+const turnOff = ({ destination }, onDone) =>
+  destructive(
+    {
+      label: "Turn off backups",
+      command: "ctl backup schedule --off",
+      calls: [["PutBackupSchedule", {}]],
+      effect: `No more backups are written to ${destination}. Existing backups are kept, and the recovery key's backups are not affected.`,
+    },
+    onDone,
+  );
 
 /** @param {BackupSchedule} [schedule] */
 function status(schedule) {
@@ -73,8 +99,11 @@ function status(schedule) {
   return note(age > 2 * everySeconds ? "degraded" : "healthy", `The last backup succeeded ${duration(age)} ago.`);
 }
 
-/** @param {{backupSchedule?: BackupSchedule}} controlPlane */
-function details({ backupSchedule: schedule }) {
+/** @param {{schedule?: BackupSchedule}} properties */
+function Schedule({ schedule }) {
+  // Only the response to a change has the gaps.
+  const [gaps, setGaps] = useState();
+  const onDone = (/** @type {{notCovered?: Gaps}} */ { notCovered }) => setGaps(notCovered);
   const facts = schedule && {
     Destination: schedule.destination,
     Every: duration(schedule.everySeconds),
@@ -84,9 +113,16 @@ function details({ backupSchedule: schedule }) {
   return html`
     ${status(schedule)}
     ${facts && html`<${Facts} of=${facts} />`}
-    <div class="buttons"><${DialogButton} form=${setSchedule(schedule)} />${schedule && html`<${DialogButton} form=${TURN_OFF} />`}</div>
+    ${gaps && gapNotes(gaps)}
+    <div class="buttons">
+      <${DialogButton} form=${setSchedule(schedule, onDone)} />
+      ${schedule && html`<${DialogButton} form=${turnOff(schedule, onDone)} />`}
+    </div>
   `;
 }
+
+/** @param {{backupSchedule?: BackupSchedule}} controlPlane */
+const details = ({ backupSchedule }) => html`<${Schedule} schedule=${backupSchedule} />`;
 
 /** @param {{recovery?: {schedule?: BackupSchedule, lacksKey?: boolean, risk?: string}}} controlPlane */
 function recoveryKey({ recovery }) {

@@ -40,14 +40,15 @@ const renewal = ({ Type }) => (Type === "IMPORTED" ? "Manual (imported)" : "Auto
 /** @param {string} text */
 const base64 = (text) => btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(""));
 
-/** @type {(CertificateArn?: string) => Form} */
-const importCertificate = (CertificateArn) => ({
+/** @type {(CertificateArn?: string, effect?: string) => Form} */
+const importCertificate = (CertificateArn, effect) => ({
   fields: (field) => [field("chain", "Certificate and chain (PEM)", { rows: 5 }), field("key", "Private key (PEM)", { rows: 5 })],
   change: ({ chain = "", key = "" }) => ({
     label: CertificateArn ? "Replace certificate" : "Import certificate",
     command: `ctl certificate import --certificate chain.pem --private-key key.pem${CertificateArn ? sh` --replace ${CertificateArn}` : ""}`,
     needs: [["acm:ImportCertificate", { CertificateArn }]],
     calls: [["acm:ImportCertificate", { CertificateArn, Certificate: base64(chain), PrivateKey: base64(key) }]],
+    effect,
   }),
 });
 
@@ -90,13 +91,21 @@ function details({ Certificate: certificate }) {
       ? balancers.map((name) => html`<p><a href=${link(["manage", "load-balancers", name])}>${name}</a></p>`)
       : "None",
   };
+  const users = balancers.map((name) => `load balancer ${name}`).join(", ");
+  const effects = {
+    Renew: users ? `The new certificate replaces the current one on ${users}.` : "No load balancer uses this certificate.",
+    Delete: users
+      ? `This fails, because the certificate is in use by ${users}.`
+      : "No load balancer uses it. Its private key is deleted too.",
+  };
   /** @type {(verb: "Renew" | "Delete") => Change} */
   const change = (verb) => ({
     label: `${verb} certificate`,
     command: sh`ctl certificate ${verb.toLowerCase()} ${CertificateArn}`,
     calls: [[`acm:${verb}Certificate`, { CertificateArn }]],
+    effect: effects[verb],
   });
-  const renew = certificate.Type === "IMPORTED" ? importCertificate(CertificateArn) : { change: () => change("Renew") };
+  const renew = certificate.Type === "IMPORTED" ? importCertificate(CertificateArn, effects.Renew) : { change: () => change("Renew") };
   return html`
     ${note("degraded", certificate.Order?.Failure)}
     ${records.map(({ Name, Type, Value }) => note("changing", `Validation needs this DNS record: ${Name} ${Type} ${Value}`))}

@@ -2,7 +2,7 @@
 
 import { createRepository } from "../../actions.js";
 import { call } from "../../connection.js";
-import { bytes, capital, count, sh, time } from "../../format.js";
+import { bytes, capital, count, plural, sh, time } from "../../format.js";
 import { Action, Command } from "../../parts/action.js";
 import { DialogButton, destructive, rowButtons } from "../../parts/dialog.js";
 import { Facts, Loaded, Page, Section } from "../../parts/page.js";
@@ -116,6 +116,27 @@ function Findings({ repository, digest, image }) {
   `;
 }
 
+/**
+ * Returns why the server would reject the deletion of these images, if it would.
+ * @param {Image[]} images
+ */
+function obstacle(images) {
+  const used = images.find(({ usedBy }) => usedBy);
+  return used && `This fails, because ${imageName(used)} is in use by ${used.usedBy}.`;
+}
+
+/** @type {(repository: string, image: Image) => Form} */
+function deleteImage(repository, image) {
+  const reference = `${repository}@${image.digest}`;
+  const tags = image.tags?.length ? `, with its tags: ${image.tags.join(", ")}` : "";
+  return destructive({
+    label: "Delete image",
+    command: sh`ctl repository delete-image ${reference}`,
+    calls: [["DeleteImage", { image: reference }]],
+    effect: obstacle([image]) ?? `This permanently deletes ${shortDigest(image.digest)}${tags}.`,
+  });
+}
+
 /** @param {PageProperties} page */
 export function Repository({ path: [repository, digest] }) {
   /** @type {Result<Image[]>} */
@@ -123,20 +144,13 @@ export function Repository({ path: [repository, digest] }) {
   const uri = useResource("ecr:DescribeRepositories", { repositoryNames: [repository] }).data?.repositories[0].repositoryUri;
   if (digest)
     return html`<${Findings} repository=${repository} digest=${digest} image=${result.data?.find((image) => image.digest === digest)} />`;
-  /** @param {string} image */
-  const deleteImage = (image) =>
-    destructive({
-      label: "Delete image",
-      command: sh`ctl repository delete-image ${image}`,
-      calls: [["DeleteImage", { image }]],
-      effect: "The image and all its tags are deleted.",
-    });
+  const images = result.data ?? [];
   const remove = destructive(
     {
       label: "Delete repository",
       command: sh`ctl repository delete ${repository} --force`,
       calls: [["DeleteRepository", { name: repository, force: true }]],
-      effect: "All its images are deleted permanently. This fails if an image is in use.",
+      effect: obstacle(images) ?? `This permanently deletes the repository and its ${plural(images.length, "image")}.`,
     },
     () => go(["manage", "images"]),
   );
@@ -149,7 +163,7 @@ export function Repository({ path: [repository, digest] }) {
       Size: (image) => bytes(image.bytes),
       Pushed: (image) => time(image.pushedAt),
       "Used by": (image) => image.usedBy,
-      Actions: (image) => rowButtons(imageName(image), { Delete: deleteImage(`${repository}@${image.digest}`) }),
+      Actions: (image) => rowButtons(imageName(image), { Delete: deleteImage(repository, image) }),
     },
     empty: "No images.",
   });

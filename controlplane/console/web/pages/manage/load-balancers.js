@@ -1,7 +1,7 @@
 // Load balancers with their listeners, rules and certificates, and the health of target groups.
 
-import { sh, time } from "../../format.js";
-import { DialogButton, destructive, rowButtons } from "../../parts/dialog.js";
+import { plural, sh, time } from "../../format.js";
+import { DialogButton, destructive, rowButtons, sentences } from "../../parts/dialog.js";
 import { Facts, Loaded, Page, Section } from "../../parts/page.js";
 import { badge, list, note, remark, useList } from "../../parts/resources.js";
 import { go, link } from "../../route.js";
@@ -12,12 +12,15 @@ import { ELB, addListener, addRule, describeAction, describeCondition } from "./
 
 /** @import {Change, Form} from "../../parts/dialog.js" */
 /** @import {PageProperties, Result} from "../../parts/resources.js" */
+/** @import {Rule} from "./routing.js" */
 /**
  * @typedef {{LoadBalancerArn: string, LoadBalancerName: string, Type: string, DNSName?: string, CreatedTime: number}} Balancer
  * @typedef {{ListenerArn: string, LoadBalancerArn: string, Protocol: string, Port: number, Certificates?: {CertificateArn: string}[]}} Listener
  * @typedef {{TargetGroupArn: string, TargetGroupName: string, Protocol: string, HealthCheckPath?: string, LoadBalancerArns?: string[]}} Group
  * @typedef {import("./certificates.js").CertificateSummary} CertificateSummary
  */
+
+const KEEPS_TRAFFIC = "This fails if a service would lose all its traffic.";
 
 /** @type {() => Result<Group[]>} */
 const useGroups = () => useList(`${ELB}:DescribeTargetGroups`, {}, "TargetGroups");
@@ -27,6 +30,12 @@ const useListeners = (LoadBalancerArn) => useList(`${ELB}:DescribeListeners`, { 
 
 /** @param {Listener} listener */
 const listenerName = ({ LoadBalancerArn, Port }) => `${resourceName(LoadBalancerArn)}:${Port}`;
+
+/** @param {Rule} rule */
+const describeMatch = (rule) => rule.Conditions?.map(describeCondition).join(", and ") || "no other rule matches";
+
+/** @param {Rule} rule */
+const describeActions = (rule) => (rule.Transforms?.length ? "rewrite, then " : "") + rule.Actions.map(describeAction).join(", then ");
 
 /** @param {Group} group */
 function TargetHealth({ TargetGroupArn }) {
@@ -47,6 +56,7 @@ const deleteGroup = ({ TargetGroupArn, TargetGroupName }) =>
     label: "Delete target group",
     command: sh`ctl target-group delete ${TargetGroupName}`,
     calls: [[`${ELB}:DeleteTargetGroup`, { TargetGroupArn }]],
+    effect: "No listener or rule forwards to it, so no route changes.",
   });
 
 /** @param {Result<Group[]>} result */
@@ -133,6 +143,7 @@ function ListenerCertificates({ listener, certificates }) {
     label: `${verb} certificate`,
     command: sh`ctl listener ${verb.toLowerCase()}-certificate ${name} ${arn}`,
     calls: [[`${ELB}:${verb}ListenerCertificates`, { ListenerArn, Certificates: [{ CertificateArn: arn }] }]],
+    effect: `Listener ${name} ${verb === "Add" ? "also" : "no longer"} presents this certificate to clients that request its names.`,
   });
   /** @type {Form} */
   const add = {
@@ -156,23 +167,27 @@ function ListenerCertificates({ listener, certificates }) {
 /** @param {{listener: Listener, groups: string[], certificates: CertificateSummary[]}} properties */
 function ListenerSection({ listener, groups, certificates }) {
   const [{ ListenerArn, Protocol, Port }, name] = [listener, listenerName(listener)];
-  /** @type {Result<import("./routing.js").Rule[]>} */
+  /** @type {Result<Rule[]>} */
   const result = useList(`${ELB}:DescribeRules`, { ListenerArn }, "Rules");
-  /** @param {import("./routing.js").Rule} rule */
-  const deleteRule = ({ RuleArn, Priority }) =>
+  /** @param {Rule} rule */
+  const deleteRule = (rule) =>
     destructive({
       label: "Delete rule",
-      command: sh`ctl rule delete ${name}:${Priority}`,
-      calls: [[`${ELB}:DeleteRule`, { RuleArn }]],
-      effect: "Its requests go to the next matching rule, or to the default action.",
+      command: sh`ctl rule delete ${name}:${rule.Priority}`,
+      calls: [[`${ELB}:DeleteRule`, { RuleArn: rule.RuleArn }]],
+      effect: sentences(
+        `The rule is: if ${describeMatch(rule)}, ${describeActions(rule)}.`,
+        "Its requests go to the next matching rule, or to the default action.",
+        KEEPS_TRAFFIC,
+      ),
     });
   const rules = list({
     result,
     name: (rule) => `${rule.Priority} ${rule.Conditions?.map(describeCondition) ?? ""}`,
     columns: {
       Rule: (rule) => (rule.IsDefault ? "Default" : `Priority ${rule.Priority}`),
-      If: (rule) => rule.Conditions?.map(describeCondition).join(", and ") || "no other rule matches",
-      Then: (rule) => (rule.Transforms?.length ? "rewrite, then " : "") + rule.Actions.map(describeAction).join(", then "),
+      If: describeMatch,
+      Then: describeActions,
       Actions: (rule) => !rule.IsDefault && rowButtons(`${name}:${rule.Priority}`, { Delete: deleteRule(rule) }),
     },
     empty: "No rules.",
@@ -181,7 +196,11 @@ function ListenerSection({ listener, groups, certificates }) {
     label: "Delete listener",
     command: sh`ctl listener delete ${name}`,
     calls: [[`${ELB}:DeleteListener`, { ListenerArn }]],
-    effect: `The load balancer stops serving port ${Port}, and the listener's rules are deleted.`,
+    effect: sentences(
+      `The load balancer stops serving port ${Port}.`,
+      result.data && `This deletes ${plural(result.data.length, "rule")}: ${[...new Set(result.data.map(describeActions))].join("; ")}.`,
+      KEEPS_TRAFFIC,
+    ),
   });
   const buttons = html`
     ${Protocol.startsWith("HTTP") && result.data && html`<${DialogButton} key="add" subject=${name} form=${addRule(name, ListenerArn, result.data, groups)} />`}
@@ -199,12 +218,18 @@ function ListenerSection({ listener, groups, certificates }) {
 function Details({ LoadBalancerArn, LoadBalancerName, DNSName, Type, CreatedTime }) {
   const [groups, certificates] = [useGroups(), useCertificates().data ?? []];
   const names = groups.data?.map((group) => group.TargetGroupName) ?? [];
+  const result = useListeners(LoadBalancerArn);
+  const ports = result.data?.map(({ Protocol, Port }) => `${Protocol} ${Port}`).join(", ");
   const remove = destructive(
     {
       label: "Delete load balancer",
       command: sh`ctl load-balancer delete ${LoadBalancerName}`,
       calls: [[`${ELB}:DeleteLoadBalancer`, { LoadBalancerArn }]],
-      effect: "Its listeners and rules are deleted, and clients can no longer connect.",
+      effect: sentences(
+        `Its listeners${ports ? ` (${ports})` : ""} and their rules are deleted, and clients can no longer connect.`,
+        "Its target groups and certificates are kept.",
+        KEEPS_TRAFFIC,
+      ),
     },
     () => go(["manage", "load-balancers"]),
   );
@@ -224,7 +249,7 @@ function Details({ LoadBalancerArn, LoadBalancerName, DNSName, Type, CreatedTime
         <${DialogButton} subject=${LoadBalancerName} form=${remove} />
       </div>
     </div>
-    <${Loaded} result=${useListeners(LoadBalancerArn)}>${draw}<//>
+    <${Loaded} result=${result}>${draw}<//>
     <${Section} title="Target groups">
       ${groupList({ ...groups, data: groups.data?.filter((group) => group.LoadBalancerArns?.includes(LoadBalancerArn)) })}
     <//>

@@ -20,6 +20,9 @@ import { html } from "../../view.js";
  */
 const KINDS = { slack: "Slack", mail: "Mail", pagerduty: "PagerDuty", heartbeat: "Heartbeat" };
 
+/** @param {Channel} channel */
+const destination = ({ mailTo, target }) => mailTo?.join(", ") || target;
+
 /** @type {Form} */
 const ADD_CHANNEL = {
   initial: { kind: "slack", name: "", from: "", to: "" },
@@ -43,25 +46,29 @@ const ADD_CHANNEL = {
   },
 };
 
-/** @type {Form} */
-const ADD_SILENCE = {
+/** @type {(silences: Silence[]) => Form} */
+const addSilence = (silences) => ({
   initial: { name: "", hours: "1", reason: "" },
   fields: (field) => [
     field("name", "Name", { hint: "A host, service, schedule or alarm. * matches any text." }),
     field("hours", "Hours", { type: "number", min: 1, max: 90 * 24 }),
     field("reason", "Reason", { required: false }),
   ],
-  change: ({ name, hours, reason }) => ({
-    label: "Add silence",
-    command: sh`ctl notify silence ${name} --for ${hours}h` + (reason && sh` --reason ${reason}`),
-    calls: [["PutSilence", { name, seconds: Number(hours) * 3600, reason: reason || undefined }]],
-  }),
+  change({ name, hours, reason }) {
+    const existing = silences.find((silence) => silence.name === name);
+    return {
+      label: "Add silence",
+      command: sh`ctl notify silence ${name} --for ${hours}h` + (reason && sh` --reason ${reason}`),
+      calls: [["PutSilence", { name, seconds: Number(hours) * 3600, reason: reason || undefined }]],
+      effect: existing && `This replaces the silence that ends at ${time(existing.until)}.`,
+    };
+  },
   outcome: (/** @type {Silence} */ { name, unmatched }) =>
     unmatched && note("degraded", `The silence was added, but nothing matches ${name} now. Check the spelling.`),
-};
+});
 
-/** @type {(name: string) => Record<string, Form>} */
-const channelForms = (name) => ({
+/** @type {(name: string, destination: string, isLast: boolean) => Record<string, Form>} */
+const channelForms = (name, destination, isLast) => ({
   Test: {
     change: () => ({ label: "Send test message", command: sh`ctl notify test ${name}`, calls: [["TestChannels", { name }]] }),
     outcome: (/** @type {{channels: Channel[]}} */ { channels: [{ failure }] }) =>
@@ -71,13 +78,18 @@ const channelForms = (name) => ({
     label: "Delete channel",
     command: sh`ctl notify delete ${name}`,
     calls: [["DeleteChannel", { name }]],
-    effect: "It receives no more messages.",
+    effect: `No more messages are sent to ${destination}.${isLast ? " It is the only channel, so problems will notify no one." : ""}`,
   }),
 });
 
 /** @type {(name: string) => Form} */
 const endSilence = (name) => ({
-  change: () => ({ label: "End silence", command: sh`ctl notify unsilence ${name}`, calls: [["PutSilence", { name }]] }),
+  change: () => ({
+    label: "End silence",
+    command: sh`ctl notify unsilence ${name}`,
+    calls: [["PutSilence", { name }]],
+    effect: `Messages about ${name} are sent again.`,
+  }),
 });
 
 /** @param {Channel[]} data */
@@ -89,8 +101,8 @@ const channelList = (data) =>
       Name: ({ name }) => name,
       Delivery: ({ failure }) => (failure ? badge("down", "Failing") : badge("healthy", "No failures")),
       Kind: ({ kind }) => KINDS[kind] ?? capital(kind),
-      Destination: ({ mailTo, target }) => mailTo?.join(", ") || target,
-      Actions: ({ name }) => rowButtons(name, channelForms(name)),
+      Destination: destination,
+      Actions: (channel) => rowButtons(channel.name, channelForms(channel.name, destination(channel), data.length === 1)),
     },
     below: ({ failure }) => note("down", failure),
     empty: "No channels. Add one to receive a message for every problem.",
@@ -131,7 +143,7 @@ export function Notifications() {
   /** @param {{channels: Channel[], silences: Silence[], incidents: Incident[]}} response */
   const draw = ({ channels, silences, incidents }) => html`
     <${Section} title="Channels" actions=${html`<${DialogButton} form=${ADD_CHANNEL} />`}>${channelList(channels)}<//>
-    <${Section} title="Silences" actions=${html`<${DialogButton} form=${ADD_SILENCE} />`}>${silenceList(silences)}<//>
+    <${Section} title="Silences" actions=${html`<${DialogButton} form=${addSilence(silences)} />`}>${silenceList(silences)}<//>
     <${Section} title="Incidents">${incidentList(incidents)}<//>
   `;
   return html`<${Page} title="Notifications"><${Loaded} result=${useResource("DescribeNotifications")}>${draw}<//><//>`;

@@ -1,16 +1,18 @@
 // Users and login groups, with their roles.
 
-import { capital, sh } from "../../format.js";
-import { DialogButton, destructive, rowButtons } from "../../parts/dialog.js";
+import { capital, plural, sh } from "../../format.js";
+import { Command } from "../../parts/action.js";
+import { DialogButton, destructive, rowButtons, sentences } from "../../parts/dialog.js";
 import { Page } from "../../parts/page.js";
-import { list, useList } from "../../parts/resources.js";
-import { html } from "../../view.js";
+import { list, note, useList } from "../../parts/resources.js";
+import { html, useState } from "../../view.js";
 
 /** @import {Form} from "../../parts/dialog.js" */
 /** @import {PageProperties, Result} from "../../parts/resources.js" */
 /**
  * @typedef {{role: string, cluster?: string, group?: string}} Grant
  * @typedef {{name: string, grants?: Grant[], isGroup?: boolean}} Person
+ * @typedef {{name: string, accessKeys?: number, stopped?: {name: string}[], continuing?: {name: string}[]}} Removal
  */
 
 /** @type {Record<string, string>} */
@@ -29,9 +31,9 @@ const sentence = (verb, grants) => grants.length > 0 && `${verb}: ${grants.map(d
 
 /**
  * With `person`, the role replaces all of that person's own roles. Otherwise it replaces only the role in its scope.
- * @type {(clusters: string[], person?: Person) => Form}
+ * @type {(clusters: string[], people: Person[], person?: Person) => Form}
  */
-function grant(clusters, person) {
+function grant(clusters, people, person) {
   const own = person?.grants?.filter(({ group }) => !group) ?? [];
   const inherited = person?.grants?.filter(({ group }) => group) ?? [];
   const [current] = own;
@@ -64,30 +66,58 @@ function grant(clusters, person) {
         sh`ctl operator grant ${name} --role ${step.role}` +
         (kind === "group" ? " --group" : "") +
         (step.cluster ? sh` --cluster ${step.cluster}` : "");
-      const removed = own.filter((old) => old.cluster !== scope || old.role.toLowerCase() !== role);
+      const named = people.find((other) => other.name === name && Boolean(other.isGroup) === (kind === "group"));
+      const replaced = person ? own : (named?.grants?.filter((old) => !old.group && old.cluster === scope) ?? []);
+      const removed = replaced.filter((old) => old.cluster !== scope || old.role.toLowerCase() !== role);
       return {
         label: person ? "Change role" : "Grant role",
         command: steps.map(command).join("\n"),
         calls: steps.map((step) => ["PutOperator", { [kind]: name, ...step }]),
-        effect: [ROLES[role], sentence("Removes", removed), sentence("Keeps", inherited)].filter(Boolean).join(" "),
+        effect: sentences(ROLES[role], sentence("Removes", removed), sentence("Keeps", inherited)),
       };
     },
   };
 }
 
-/** @param {string} name */
-const remove = (name) =>
-  destructive({
-    label: "Remove user",
-    command: sh`ctl operator delete ${name}`,
-    calls: [["DeleteOperator", { name }]],
-    effect: "The user's certificates, access keys and console logins stop working immediately.",
-  });
+/** @type {(person: Person, onRemoved: (removal: Removal) => void) => Form} */
+const remove = ({ name, grants = [] }, onRemoved) =>
+  destructive(
+    {
+      label: "Remove user",
+      command: sh`ctl operator delete ${name}`,
+      calls: [["DeleteOperator", { name }]],
+      effect: sentences(
+        sentence("Removes", grants),
+        "The user's certificates, access keys and console logins stop working immediately.",
+        "Schedules and other automations that depend on the user's role stop too.",
+      ),
+    },
+    (response) => onRemoved({ ...response, name }),
+  );
+
+/**
+ * Reports what `ctl operator delete` prints.
+ * @param {Removal} removal
+ */
+function removalNotes({ name, accessKeys = 0, stopped = [], continuing = [] }) {
+  /** @type {(lead: string, automations: {name: string}[]) => unknown} */
+  const listed = (lead, automations) =>
+    automations.length > 0 && note("degraded", `${lead}: ${automations.map(({ name }) => name).join(", ")}.`);
+  return html`
+    ${note("healthy", `Removed ${name} and ${plural(accessKeys, "access key")}.`)}
+    ${listed("These automations have stopped", stopped)}
+    ${listed("These automations keep running with full access", continuing)}
+    ${stopped.length + continuing.length > 0 && html`<${Command} text=${sh`ctl operator take-over ${name} --to USER`} />`}
+  `;
+}
 
 /** @param {PageProperties} page */
 export function People({ overview: { clusters } }) {
   /** @type {Result<Person[]>} */
   const result = useList("ListOperators", {}, "operators");
+  const people = result.data ?? [];
+  // The dialog disappears with the user's row, so the page shows the outcome.
+  const [removal, setRemoval] = useState();
   const table = list({
     result,
     name: ({ name, isGroup }) => (isGroup ? `${name} group` : name),
@@ -95,12 +125,16 @@ export function People({ overview: { clusters } }) {
       Name: ({ name, isGroup }) => html`${name}${isGroup && html` <small>login group</small>`}`,
       Roles: ({ grants }) => grants?.map(describeGrant).join(", "),
       Actions: (person) =>
-        rowButtons(person.name, { "Change role": grant(clusters, person), ...(!person.isGroup && { Remove: remove(person.name) }) }),
+        rowButtons(person.name, {
+          "Change role": grant(clusters, people, person),
+          ...(!person.isGroup && { Remove: remove(person, setRemoval) }),
+        }),
     },
     empty: "No users have a role. Grant one to give a colleague their own access.",
   });
   return html`
-    <${Page} title="People" actions=${html`<${DialogButton} form=${grant(clusters)} />`}>
+    <${Page} title="People" actions=${result.data && html`<${DialogButton} form=${grant(clusters, people)} />`}>
+      ${removal && removalNotes(removal)}
       <div class="card">${table}</div>
       ${result.data && html`<p class="muted">Users log in with <code>ctl login</code>, or with a join token from <code>ctl operator create</code>.</p>`}
     <//>

@@ -106,16 +106,18 @@ export const addListener = (LoadBalancerArn, groups, certificates) => ({
   fields: (field, values) => [
     field("port", "Port", { type: "number", min: 1, max: 65535 }),
     field("certificate", "Certificate", { required: false, options: [["", "None (HTTP)"], ...certificates] }),
+    field("shares", "Share the port with other load balancers", { type: "checkbox", required: false }),
     actionFields(field, values, groups),
   ],
   change(values) {
     const [{ port, certificate }, { action, flags }] = [values, chosenAction(values)];
     const protocol = certificate ? { Protocol: "HTTPS", Certificates: [{ CertificateArn: certificate }] } : { Protocol: "HTTP" };
-    const tls = certificate && sh` --certificate ${certificate}`;
+    const options = (certificate && sh` --certificate ${certificate}`) + (values.shares ? " --share-port" : "");
+    const listener = { LoadBalancerArn, Port: Number(port), ...protocol, SharePort: values.shares ? true : undefined };
     return {
       label: "Add listener",
-      command: sh`ctl listener create --load-balancer ${resourceName(LoadBalancerArn)} --port ${port}` + tls + flags,
-      calls: [[`${ELB}:CreateListener`, { LoadBalancerArn, Port: Number(port), ...protocol, DefaultActions: [action] }]],
+      command: sh`ctl listener create --load-balancer ${resourceName(LoadBalancerArn)} --port ${port}` + options + flags,
+      calls: [[`${ELB}:CreateListener`, { ...listener, DefaultActions: [action] }]],
     };
   },
 });

@@ -13,7 +13,7 @@ import { html } from "../../view.js";
 const SET_EFFECT = "Running tasks keep their current values until they are replaced.";
 /** @type {Record<string, string>} */
 const DELETE_EFFECT = {
-  secret: "New tasks that use it will fail to start. For 7 days, ctl secret restore recovers it.",
+  secret: "This fails while a service, a schedule or a listener uses the secret. For 7 days, ctl secret restore recovers it.",
   parameter: "All its versions are deleted permanently. New tasks that use it will fail to start.",
 };
 

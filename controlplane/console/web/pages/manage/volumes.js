@@ -2,7 +2,7 @@
 
 import { bytes, capital, duration, lastPart, sh, shortId, time } from "../../format.js";
 import { Command } from "../../parts/action.js";
-import { DialogButton, destructive, rowButtons } from "../../parts/dialog.js";
+import { DialogButton, destructive, rowButtons, sentences } from "../../parts/dialog.js";
 import { Reason } from "../../parts/health.js";
 import { Facts, Loaded, Page, Section } from "../../parts/page.js";
 import { badge, clusterChoice, list, note, useList, useResource } from "../../parts/resources.js";
@@ -33,13 +33,16 @@ export function Volumes(page) {
   const { cluster, choice } = clusterChoice(page);
   /** @type {Result<Summary[]>} */
   const result = useList("ListVolumes", { cluster }, "volumes");
-  /** @param {string} name */
-  const remove = (name) =>
+  /** @param {Summary} volume */
+  const remove = ({ name, hostName }) =>
     destructive({
       label: "Delete volume",
       command: sh`ctl volume delete ${name} --cluster ${cluster}`,
       calls: [["RemoveVolume", { cluster, name }]],
-      effect: "Its files and snapshots are destroyed after 7 days. Until then, ctl volume use can recover them.",
+      effect: sentences(
+        hostName && `The volume is on ${hostName}.`,
+        "Its files and snapshots are destroyed after 7 days. Until then, ctl volume use can recover them.",
+      ),
     });
   const table = list({
     result,
@@ -53,7 +56,7 @@ export function Volumes(page) {
       Tasks: ({ taskArns }) =>
         taskArns?.map((arn) => html`<a class="id" href=${link(["task", cluster, lastPart(arn)])}>${shortId(arn)}</a> `),
       Created: ({ createdAt }) => time(createdAt),
-      Actions: ({ name, taskArns }) => !taskArns?.length && rowButtons(name, { Delete: remove(name) }),
+      Actions: (volume) => !volume.taskArns?.length && rowButtons(volume.name, { Delete: remove(volume) }),
     },
     empty: "No volumes. A volume is created when the first task that mounts it starts.",
   });
@@ -66,8 +69,8 @@ export function Volumes(page) {
   `;
 }
 
-/** @type {(cluster: string, name: string, data: Snapshot[]) => unknown} */
-const snapshotList = (cluster, name, data) =>
+/** @type {(cluster: string, name: string, data: Snapshot[], protection: Protection) => unknown} */
+const snapshotList = (cluster, name, data, { newestOffHostSnapshot }) =>
   list({
     result: { data },
     name: ({ id }) => id,
@@ -78,13 +81,17 @@ const snapshotList = (cluster, name, data) =>
       Size: ({ sizeBytes }) => bytes(sizeBytes),
       Added: ({ addedBytes }) => bytes(addedBytes),
       Location: ({ location }) => location,
-      Actions: ({ id }) =>
+      Actions: ({ id, takenAt, location }) =>
         rowButtons(shortId(id), {
           Delete: destructive({
             label: "Delete snapshot",
             command: sh`ctl volume delete ${name} --snapshot ${shortId(id)} --cluster ${cluster}`,
             calls: [["DeleteVolumeSnapshot", { cluster, name, snapshot: id }]],
-            effect: "The volume and its other snapshots are not affected.",
+            effect: sentences(
+              `This deletes the snapshot taken at ${time(takenAt)} from ${location}.`,
+              id === newestOffHostSnapshot?.id && "It is the newest off-host copy, which a failover would use.",
+              "The volume and its other snapshots are not affected.",
+            ),
           }),
         }),
     },
@@ -117,7 +124,7 @@ export function Volume({ path: [cluster, name] }) {
     return html`
       <${Reason} row=${{ reason: protection.reason, health: protection.health === "healthy" ? "idle" : protection.health }} />
       <${Section} title="Protection"><${Facts} of=${facts} /><//>
-      <${Section} title="Snapshots">${snapshotList(cluster, name, snapshots)}<//>
+      <${Section} title="Snapshots">${snapshotList(cluster, name, snapshots, protection)}<//>
       <${Section} title="Restore a snapshot"><${Command} text=${sh`ctl volume restore ${name} --snapshot ID --cluster ${cluster}`} /><//>
     `;
   };
