@@ -77,6 +77,12 @@ pub fn concerns(old: &Configuration, new: &Configuration, is_protected: bool) ->
     concerns.extend(about_lost_values(
         lost.into_iter().map(String::as_str).collect(),
     ));
+
+    let newly_unset = source.unset.difference(&earlier.unset);
+    let removed = newly_unset.filter(|name| new.retired_secrets.contains_key(*name));
+    concerns.extend(removed.map(|name| {
+        format!("the files use the secret {name}, which a rollback or `ctl env unset` has removed; `ctl env set --secret {name}` stores it again")
+    }));
     concerns
 }
 
@@ -298,6 +304,18 @@ mod tests {
             about(".env.staging", "test"),
             ".env.staging would change STAGE; the last release used .env"
         );
+    }
+
+    #[test]
+    fn a_removed_secret_that_the_files_use_raises_a_concern_once() {
+        let mut old = checkout(None, ".env", "live");
+        old.retired_secrets = [("KEY".to_owned(), "v1".to_owned())].into();
+        let mut new = old.clone();
+        new.source.as_mut().unwrap().unset = ["KEY".to_owned()].into();
+
+        let found = concerns(&old, &new, false).concat();
+        assert!(found.contains("`ctl env set --secret KEY`"), "{found}");
+        assert_eq!(concerns(&new, &new, false).concat(), "");
     }
 
     #[test]

@@ -17,9 +17,9 @@ const OPERATOR: &str = "operator";
 /// Which conventions a client expects where `ctl` and AWS differ.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Dialect {
-    /// AWS's protocols, and the console's calls of AWS's operations.
+    /// AWS's protocols, and the console's reads of AWS's operations.
     Aws,
-    /// gRPC.
+    /// gRPC, and the console's changes.
     Native,
 }
 

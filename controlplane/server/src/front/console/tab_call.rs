@@ -101,8 +101,11 @@ impl Tab {
                 Some(seen),
             )
         };
+        // A change gets the checks of the `ctl` command that its dialog shows: AWS's dialect deletes resources that are in use.
         // The service form reads a definition back, and must not lose its extensions.
-        let is_aws = operation.service.is_some() && operation.name != "DescribeTaskDefinition";
+        let is_aws = operation.service.is_some()
+            && operation.only_reads()
+            && operation.name != "DescribeTaskDefinition";
         let context = RequestContext {
             origin: Some(self.from),
             dialect: if is_aws {
