@@ -25,3 +25,8 @@ eventually(lambda: "count to 2" in ctl("scaling activities shop-busy"), 120)
 findings = ctl("doctor", code=None)
 contains(findings, "shop-busy", "shop-large", "mem_reservation")
 assert "shop-cached" not in findings, findings
+
+hint = "scaling delete shop-busy --cluster default"
+contains(ctl("service delete shop-busy --force"), f"`ctl {hint}`")
+ctl(hint)
+assert "shop-busy" not in ctl("scaling list") + ctl("alarm list")
