@@ -13,6 +13,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use roadstead_client::tick::Ticks;
+use tokio::runtime::LocalRuntime;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 use tokio_util::task::TaskTracker;
@@ -65,13 +66,22 @@ pub(crate) struct Worker {
 impl Worker {
     /// Starts a thread that waits for listeners to open.
     pub(crate) fn start(shared: Arc<Shared>, index: usize) -> io::Result<Self> {
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()?;
         let (commands, receiver) = mpsc::channel(1);
+        // The runtime cannot move between threads, so its own thread builds it.
+        let (fail, failure) = std::sync::mpsc::channel();
+        let run = move || match LocalRuntime::new() {
+            Ok(runtime) => {
+                drop(fail);
+                runtime.block_on(work(shared, index, receiver));
+            }
+            Err(error) => drop(fail.send(error)),
+        };
         let thread = std::thread::Builder::new()
             .name(format!("lb-worker-{index}"))
-            .spawn(move || runtime.block_on(work(shared, index, receiver)))?;
+            .spawn(run)?;
+        if let Ok(error) = failure.recv() {
+            return Err(error);
+        }
         Ok(Self {
             index,
             commands,
@@ -145,7 +155,7 @@ async fn work(shared: Arc<Shared>, index: usize, mut commands: mpsc::Receiver<Co
                     for socket in sockets {
                         let (shared, listener) = (Arc::clone(&shared), Arc::clone(&listener));
                         let tracker = connections.clone();
-                        connections.spawn(async move {
+                        connections.spawn_local(async move {
                             let _woken = shared.alarm.wake_me(index).await;
                             listener::accept(&socket, &shared, index, &listener, &tracker).await;
                         });

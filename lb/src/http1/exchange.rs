@@ -3,9 +3,10 @@
 //! hyper gets only a handle to the response's body. It would drop the body once its last frame is buffered, would not
 //! poll it while the client is not reading, and would discard the buffered data if the body failed.
 
+use std::cell::RefCell;
 use std::convert::Infallible;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::rc::Rc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
@@ -14,7 +15,6 @@ use http::{HeaderValue, Request, Response, Version};
 use http_body::{Body, Frame, SizeHint};
 use hyper::body::Incoming;
 use hyper::ext::ReasonPhrase;
-use parking_lot::Mutex;
 use tracing::debug;
 
 use crate::client::Responder;
@@ -23,7 +23,7 @@ use crate::request_body::{Http1Upload, RequestBody};
 
 /// The current response of a connection.
 #[derive(Clone)]
-pub(super) struct Exchange(Arc<Mutex<State>>);
+pub(super) struct Exchange(Rc<RefCell<State>>);
 
 #[derive(Default)]
 struct State {
@@ -47,14 +47,14 @@ pub(super) enum Outcome {
 impl Exchange {
     /// `requests` is the number of requests that the connection has had.
     pub(super) fn new(requests: u64) -> Self {
-        Self(Arc::new(Mutex::new(State {
+        Self(Rc::new(RefCell::new(State {
             requests,
             ..State::default()
         })))
     }
 
     pub(super) fn requests(&self) -> u64 {
-        self.0.lock().requests
+        self.0.borrow().requests
     }
 
     pub(super) async fn respond(
@@ -63,7 +63,7 @@ impl Exchange {
         request: Request<Incoming>,
     ) -> Result<Response<BodyHandle>, Infallible> {
         // hyper starts a pipelined request before its driver can settle the previous one.
-        self.0.lock().body = None;
+        self.0.borrow_mut().body = None;
 
         let (head, body) = request.into_parts();
         let version = head.version;
@@ -76,7 +76,7 @@ impl Exchange {
             tunnel,
         } = proxy::answer(responder, Box::new(head), body).await;
 
-        let mut state = self.0.lock();
+        let mut state = self.0.borrow_mut();
         state.requests += 1;
         let is_unframed = version == Version::HTTP_10 && body.size_hint().exact().is_none();
         let is_last = is_last || is_unframed || must_close(body.responder(), state.requests);
@@ -104,7 +104,7 @@ impl Exchange {
 
     /// Finishes a response that the client has received, or aborts one whose target's deregistration delay is over.
     pub(super) fn settle(&self, is_flushed: bool) -> Option<Outcome> {
-        let mut state = self.0.lock();
+        let mut state = self.0.borrow_mut();
         if state.is_written && is_flushed {
             state.body = None;
             return state.outcome.take();
@@ -134,7 +134,7 @@ impl Body for BodyHandle {
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
-        let state = &mut *self.0.0.lock();
+        let state = &mut *self.0.0.borrow_mut();
         let Some(body) = state.body.as_mut().filter(|_| !state.is_written) else {
             return Poll::Pending;
         };
@@ -154,18 +154,18 @@ impl Body for BodyHandle {
     }
 
     fn is_end_stream(&self) -> bool {
-        let state = self.0.0.lock();
+        let state = self.0.0.borrow();
         state.body.as_ref().is_some_and(Body::is_end_stream)
     }
 
     fn size_hint(&self) -> SizeHint {
-        let state = self.0.0.lock();
+        let state = self.0.0.borrow();
         state.body.as_ref().map(Body::size_hint).unwrap_or_default()
     }
 }
 
 impl Drop for BodyHandle {
     fn drop(&mut self) {
-        self.0.0.lock().is_written = true;
+        self.0.0.borrow_mut().is_written = true;
     }
 }

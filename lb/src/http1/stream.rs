@@ -1,13 +1,14 @@
 //! The client's stream as hyper sees it. Every read and write updates the connection's clock.
 
+use std::cell::RefCell;
 use std::io::{self, IoSlice};
 use std::mem::MaybeUninit;
 use std::pin::Pin;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf as _, BytesMut};
-use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::clock::Stage;
@@ -31,7 +32,7 @@ pub(super) fn poll_append(
 }
 
 /// A stream that hyper and its driver share, in one task.
-pub(super) struct ClientStream<S>(Arc<Mutex<State<S>>>);
+pub(super) struct ClientStream<S>(Rc<RefCell<State<S>>>);
 
 struct State<S> {
     stream: S,
@@ -43,13 +44,13 @@ struct State<S> {
 
 impl<S> Clone for ClientStream<S> {
     fn clone(&self) -> Self {
-        Self(Arc::clone(&self.0))
+        Self(Rc::clone(&self.0))
     }
 }
 
 impl<S: AsyncRead + Unpin> ClientStream<S> {
     pub(super) fn new(stream: S, unread: BytesMut, progress: &Arc<Progress>) -> Self {
-        Self(Arc::new(Mutex::new(State {
+        Self(Rc::new(RefCell::new(State {
             stream,
             unread,
             is_flushed: true,
@@ -59,14 +60,14 @@ impl<S: AsyncRead + Unpin> ClientStream<S> {
 
     /// Returns the stream, and the bytes that hyper has not read.
     pub(super) fn into_parts(self) -> (S, BytesMut) {
-        let state = Arc::into_inner(self.0).expect("hyper has dropped its handle");
+        let state = Rc::into_inner(self.0).expect("hyper has dropped its handle");
         let State { stream, unread, .. } = state.into_inner();
         (stream, unread)
     }
 
     /// Returns whether the kernel has everything that hyper has written. hyper writes its buffers out in every poll.
     pub(super) fn is_flushed(&self) -> bool {
-        self.0.lock().is_flushed
+        self.0.borrow().is_flushed
     }
 
     /// Resolves if the client leaves while its request is in flight.
@@ -79,7 +80,7 @@ impl<S: AsyncRead + Unpin> ClientStream<S> {
             unread,
             progress,
             ..
-        } = &mut *self.0.lock();
+        } = &mut *self.0.borrow_mut();
         let clock = &progress.clock;
         let is_queued = clock.stage() == Stage::Untimed;
         let should_read = match clock.stage() {
@@ -111,7 +112,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for ClientStream<S> {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let state = &mut *self.0.lock();
+        let state = &mut *self.0.borrow_mut();
         let before = buffer.filled().len();
         if state.unread.is_empty() {
             ready!(Pin::new(&mut state.stream).poll_read(cx, buffer))?;
@@ -144,8 +145,13 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for ClientStream<S> {
         cx: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let state = &mut *self.0.lock();
-        state.is_flushed = false;
+        let state = &mut *self.0.borrow_mut();
+        // The other ready connections go first, so that the worker's writes come together. See design note 0018.
+        if std::mem::take(&mut state.is_flushed) {
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+
         let polled = Pin::new(&mut state.stream).poll_write_vectored(cx, slices);
         state.progress.clock.wrote(&polled);
         polled
@@ -156,7 +162,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for ClientStream<S> {
     }
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let state = &mut *self.0.lock();
+        let state = &mut *self.0.borrow_mut();
         if state.is_flushed {
             return Poll::Ready(Ok(()));
         }

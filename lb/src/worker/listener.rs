@@ -121,7 +121,7 @@ pub(super) async fn accept(
                     arrival: Arrival::new(listener, peer),
                 };
                 let shared = Arc::clone(shared);
-                tracker.spawn(async move {
+                tracker.spawn_local(async move {
                     let _held = (permit, admitted);
                     let _woken = shared.alarm.wake_me(worker).await;
                     connection::serve(accepted, stream).await;
