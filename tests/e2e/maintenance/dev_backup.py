@@ -97,6 +97,19 @@ def gaps_are_named():
     refused("restore state.backup --key-file key --images", "the backup has no images")
 
 
+def deleted_services_are_not_counted():
+    def services():
+        ctl("backup counted.backup")
+        count = told("backup verify counted.backup")["services"]
+        os.remove("counted.backup")
+        return count
+
+    ctl("service create counted --task-definition stay --desired-count 0")
+    assert services() == 1
+    ctl("service delete counted")
+    assert services() == 0
+
+
 def images_and_volumes_are_restored_separately():
     def copy(source, target):
         subprocess.run(f"skopeo copy --quiet --src-tls-verify=false --dest-tls-verify=false {source} {target}".split(), check=True)
@@ -184,6 +197,7 @@ try:
         backups_come_by_themselves()
         a_backup_fills_no_disk()
         gaps_are_named()
+        deleted_services_are_not_counted()
         images_and_volumes_are_restored_separately()
         ctl("backup state.backup")
         later = told("task run stay")["tasks"][0]["taskArn"].split("/")[-1]

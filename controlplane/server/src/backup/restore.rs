@@ -228,7 +228,7 @@ fn unpack(
         .keys()
         .filter(|name| state.active_cluster(name).is_ok())
         .count();
-    (contents.services, contents.secrets) = (state.services.len(), state.secrets.len());
+    (contents.services, contents.secrets) = (state.active_services().count(), state.secrets.len());
     contents.tasks = state
         .tasks
         .values()
