@@ -70,6 +70,7 @@ def bad_files_are_refused():
 
 def backups_come_by_themselves():
     recipient = ctl("backup key key").strip()
+    refused(f"backup schedule --to {os.path.abspath('key/backups')} --key-file key", "writable by the user roadstead-server")
     ctl(f"backup schedule --every 1s --keep 2 --volumes --to {os.path.abspath('folder')} --recipient {recipient}")
     first = min(eventually("a backup", lambda: glob.glob("folder/*.age")))
     eventually("the end of the oldest", lambda: not os.path.exists(first))

@@ -139,7 +139,7 @@ async fn destination(
             .and_then(|()| std::fs::remove_file(probe));
         written.map_err(|error| {
             Rejection::client(format!(
-                "Server {} cannot write to {place:.200}: {error}. Its unit needs ReadWritePaths= for a folder outside its data directory.",
+                "Server {} cannot write to {place:.200}: {error}. The directory must be writable by the user roadstead-server. Outside the data directory, the server's unit also needs ReadWritePaths=.",
                 api.node.id()
             ))
         })?;
