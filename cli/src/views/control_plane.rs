@@ -113,11 +113,10 @@ pub(crate) fn drills(receipts: &[DrillReceipt]) -> String {
             None => format!("survived, healthy after {:.1} s", receipt.seconds()),
             Some(trouble) => format!("NOT SURVIVED: {trouble}"),
         };
-        let failed = format!(
-            "{} of {}",
-            number(receipt.failed_requests),
-            number(receipt.requests)
-        );
+        let failed = match (receipt.failed_requests, receipt.requests) {
+            (Some(failed), Some(requests)) => format!("{failed} of {requests}"),
+            _ => "-".to_owned(),
+        };
         [
             receipt.fault(),
             &time(receipt.at),

@@ -4,6 +4,7 @@ mod fixture;
 mod json;
 
 use expect_test::{Expect, expect};
+use roadstead_client::proto::console::DrillReceipt;
 
 use super::{cluster, control_plane, elb, instance, service, task, task_definition};
 
@@ -286,6 +287,25 @@ fn the_control_plane_as_a_table() {
             LOAD BALANCER  TABLE  UP             STATE
             a1b2           12     1day 2h 3m 4s  ok
             c3d4           12     1day 2h 3m 4s  port 80 is not open: cannot listen on 0.0.0.0:80: Address already in use"#]],
+    );
+}
+
+#[test]
+fn a_drill_without_request_counts_shows_one_dash() {
+    let receipt = |fault: &str, requests: Option<u64>| DrillReceipt {
+        fault: Some(fault.to_owned()),
+        target: Some("default".to_owned()),
+        seconds: Some(3.0),
+        requests,
+        failed_requests: requests.map(|_| 1),
+        ..DrillReceipt::default()
+    };
+    check(
+        &control_plane::drills(&[receipt("installation", None), receipt("task", Some(40))]),
+        &expect![[r#"
+            DRILL         AT  TARGET   REQUESTS FAILED  RESULT
+            installation  -   default  -                passed in 3.0 s
+            task          -   default  1 of 40          survived, healthy after 3.0 s"#]],
     );
 }
 
