@@ -140,7 +140,8 @@ fn context_path(data_dir: &Path) -> PathBuf {
 fn context_file(endpoint: &Endpoint) -> ContextFile {
     ContextFile {
         endpoints: vec![endpoint.to_string()],
-        cluster: Some(CLUSTER.to_owned()),
+        // A cluster here would override the one in a project file.
+        cluster: None,
     }
 }
 
