@@ -1,5 +1,6 @@
 FROM python:3.14-slim
 ENV PYTHONUNBUFFERED=1
+RUN useradd --create-home shop
 WORKDIR /app
 
 # The dependencies have their own layer, so a change to the code neither installs nor sends them again.
@@ -8,5 +9,4 @@ RUN pip install --no-cache-dir --requirement requirements.txt
 
 COPY manage.py .
 COPY shop shop
-RUN useradd --create-home shop
 USER shop

@@ -16,7 +16,9 @@ services:
   web:
     <<: *app
     command: gunicorn shop.wsgi --bind 0.0.0.0:8000 --threads 8 --preload
-    ports: ["8000:8000"]
+    ports:
+      # With `app_protocol`, a release that returns more errors is rolled back.
+      - { target: 8000, published: 8000, app_protocol: http }
     deploy: { replicas: 2 }
     x-roadstead:
       release: python3 manage.py migrate
