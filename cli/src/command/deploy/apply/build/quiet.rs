@@ -59,7 +59,9 @@ pub(super) fn run(command: &mut Command, name: &str) -> io::Result<ExitStatus> {
         progress_line = progress_line.or_else(|| PROGRESS_LINE.try_lock().ok());
         if progress_line.is_some() && shown.elapsed() >= interval {
             shown = Instant::now();
-            let newest = terminal::line(lines.back().map_or("", String::as_str));
+            // Docker's classic builder colours what a step writes to standard error.
+            let newest = console::strip_ansi_codes(lines.back().map_or("", String::as_str));
+            let newest = terminal::line(&newest);
             let text = format!("  {name}, {} s: {newest:.100}", began.elapsed().as_secs());
             match is_terminal {
                 true => write!(io::stderr(), "\r\x1b[K\x1b[?7l{text}\x1b[?7h")?,
