@@ -31,8 +31,9 @@ struct Shared {
     /// Distinguishes these registers from those of earlier rounds.
     round: usize,
     calls: Vec<Mutex<Calls>>,
-    /// Written values are unique, so each read identifies the write that it saw.
-    next: AtomicU32,
+    /// Each register's next value. Its values are unique, so each read identifies the write that it saw. Registers do not share a
+    /// counter, because refused writes use up values too, and a desired count has only 5,000.
+    next: Vec<AtomicU32>,
     done: AtomicUsize,
     stop: CancellationToken,
 }
@@ -60,7 +61,7 @@ impl Clients {
         let shared = Arc::new(Shared {
             round,
             calls: (0..registers).map(|_| Mutex::default()).collect(),
-            next: AtomicU32::new(1),
+            next: (0..registers).map(|_| AtomicU32::new(1)).collect(),
             done: AtomicUsize::new(0),
             stop: CancellationToken::new(),
         });
@@ -106,7 +107,7 @@ impl Shared {
                 return;
             }
             let operation = if turn % 2 == 0 {
-                Operation::Write(self.next.fetch_add(1, Ordering::Relaxed))
+                Operation::Write(self.next[register].fetch_add(1, Ordering::Relaxed))
             } else {
                 Operation::Read(None)
             };
