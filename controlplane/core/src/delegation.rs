@@ -81,7 +81,7 @@ pub fn sealed_value_owner(state: &ClusterState, arn: &str) -> Option<ClusterName
 
     let keys = state.documents_of(DocumentKind::Project);
     let projects = keys.filter_map(|(key, _)| key.split_once(':'));
-    let mut clusters = projects.filter(|(_, name)| project::slug(name) == slug);
+    let mut clusters = projects.filter(|(_, name)| project::has_slug(name, slug));
     let (cluster, _) = clusters.next()?;
     clusters
         .all(|(other, _)| other == cluster)
@@ -122,7 +122,7 @@ fn owns_revision(state: &ClusterState, cluster: &ClusterName, revision: &str) ->
 }
 
 fn has_project(state: &ClusterState, cluster: &ClusterName, slug: &str) -> bool {
-    let has_slug = |(own, name)| own == cluster.as_str() && project::slug(name) == slug;
+    let has_slug = |(own, name)| own == cluster.as_str() && project::has_slug(name, slug);
     let mut projects = state.documents_of(DocumentKind::Project);
     !slug.is_empty()
         && projects.any(|(key, text)| {

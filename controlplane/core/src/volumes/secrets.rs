@@ -113,10 +113,11 @@ fn has_other_owner(
         return stored.is_delegated() != owner.is_delegated;
     }
 
+    let slug = project::slug(&owner.name);
     let mut names = state
         .documents_of(DocumentKind::Project)
         .filter_map(|(key, _)| key.split_once(':'));
-    names.any(|(_, name)| project::slug(name) == project::slug(&owner.name))
+    names.any(|(_, name)| project::has_slug(name, &slug))
         || owner.is_delegated && !delegation::is_name_unused(state, cluster, &owner.name)
 }
 

@@ -250,10 +250,19 @@ pub fn compose_prefix(project: &str) -> String {
 /// Converts a name to the characters that every kind of resource allows.
 #[must_use]
 pub fn slug(name: &str) -> String {
-    name.to_ascii_lowercase()
-        .replace(|character: char| !character.is_ascii_alphanumeric(), "-")
-        .trim_matches('-')
-        .to_owned()
+    slug_characters(name).collect()
+}
+
+/// Compares without allocating, because some searches compare the name of every project.
+#[must_use]
+pub fn has_slug(name: &str, slug: &str) -> bool {
+    slug_characters(name).eq(slug.chars())
+}
+
+fn slug_characters(name: &str) -> impl Iterator<Item = char> {
+    let is_other = |character: char| !character.is_ascii_alphanumeric();
+    let characters = name.trim_matches(is_other).chars();
+    characters.map(move |one| if is_other(one) { '-' } else { one }.to_ascii_lowercase())
 }
 
 /// Returns the project in a service's tag.
@@ -298,5 +307,23 @@ impl Project {
             .iter()
             .filter(move |resource| resource.kind == kind)
             .map(|resource| resource.name.as_str())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slug_has_lower_case_letters_digits_and_inner_hyphens() {
+        for (name, expected) in [
+            ("My_Shop.2", "my-shop-2"),
+            ("_a__é-b-", "a----b"),
+            ("__", ""),
+        ] {
+            assert_eq!(slug(name), expected);
+            assert!(has_slug(name, expected), "{name}");
+        }
+        assert!(!has_slug("shop-2", "shop"));
     }
 }

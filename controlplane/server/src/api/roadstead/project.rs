@@ -121,29 +121,22 @@ fn check_name_is_free(
     cluster: &ClusterName,
     name: &str,
 ) -> Result<(), Rejection> {
-    let (own, slug) = (project::key(cluster, name), project::slug(name));
-    let is_namesake = |key: &&str| {
-        *key != own
-            && key
-                .split_once(':')
-                .is_some_and(|(_, other)| project::slug(other) == slug)
-    };
     // A stored project has passed this search.
-    let project = if document::is_stored::<Project>(state, &own) {
-        None
-    } else {
-        state
-            .documents_of(DocumentKind::Project)
-            .map(|(key, _)| key)
-            .find(is_namesake)
-    };
+    let is_new = !document::is_stored::<Project>(state, &project::key(cluster, name));
+    let slug = project::slug(name);
+    let project = state
+        .documents_of(DocumentKind::Project)
+        .take_while(|_| is_new)
+        .filter_map(|(key, _)| key.split_once(':'))
+        .find(|(_, other)| project::has_slug(other, &slug))
+        .map(|(cluster, other)| format!("project {cluster}:{other}"));
     let repository = repositories(state, name)
         .into_iter()
         .find_map(|repository| {
             let owner = in_tags(&repository.tags).filter(|owner| owner != cluster)?;
             Some(format!("repository {} of cluster {owner}", repository.name))
         });
-    match project.map(|key| format!("project {key}")).or(repository) {
+    match project.or(repository) {
         Some(other) => Err(Rejection::invalid(format!(
             "The {other} already uses this name. Choose another with --project."
         ))),

@@ -120,8 +120,9 @@ async fn add_sites(fixture: &Fixture, numbers: Range<usize>) {
     for number in numbers.clone() {
         fixture.submit(site(number, "app:1", 0)).await.unwrap();
 
-        // Half of the sites become previews, which have their own limit. A release of a preview would request certificates.
-        if number % 2 == 1 {
+        // Six in ten sites become previews, which keeps both kinds out of the last tenth of their limits, where a new site parses all
+        // records. A release of a preview would request certificates.
+        if number % 2 == 1 || number % 10 == 4 {
             let mark = |record: &mut Project| record.preview_of = Some("site-0".to_owned());
             document::update(api, &format!("default:site-{number}"), mark)
                 .await
@@ -294,7 +295,7 @@ async fn ten_times_as_many_sites_cause_no_more_work() {
 }
 
 #[tokio::test]
-#[ignore = "creates almost 2,000 sites, the limit of projects and previews together: `make test-long`"]
+#[ignore = "creates almost 2,000 sites: `make test-long`"]
 async fn two_thousand_sites_cause_no_more_work_than_two_hundred() {
     compare(
         "two_thousand_sites_cause_no_more_work_than_two_hundred",
