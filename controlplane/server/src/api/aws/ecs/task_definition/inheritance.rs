@@ -51,11 +51,12 @@ pub(super) fn inherit(
 
 /// Returns whether a revision's registrant operates the cluster of this project, and so controls the project anyway.
 fn is_from_operator_of(state: &ClusterState, project: &str, revision: &TaskDefinition) -> bool {
+    let slug = project::slug(project);
     let mut projects = state
         .documents_of(DocumentKind::Project)
         .filter_map(|(key, _)| key.split_once(':'));
     projects.any(|(cluster, name)| {
-        project::slug(name) == project::slug(project)
+        project::has_slug(name, &slug)
             && revision
                 .registered_for
                 .iter()
