@@ -178,6 +178,9 @@ pub struct ClusterState {
     pub removals: OrdMap<release::ProjectId, Arc<release::Removal>>,
     #[serde(skip)]
     pub(crate) task_index: TaskIndex,
+    /// The project of each preview, by the name of the preview's document.
+    #[serde(skip)]
+    pub(crate) previews: OrdMap<String, String>,
 }
 
 /// A number that exists only in memory, and therefore never makes two states differ.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::state::ClusterState;
 use crate::state::document::{DocumentId, DocumentKind};
+use crate::state::limits::preview_parent;
 use crate::state::service::scaling::service_of;
 use crate::{Event, Rejection};
 
@@ -76,6 +77,14 @@ impl ClusterState {
     }
 
     fn document_changed(&mut self, id: DocumentId) -> Vec<Event> {
+        if id.kind == DocumentKind::Project {
+            let text = self.documents.get(&id);
+            match text.and_then(|text| preview_parent(text)) {
+                Some(parent) => self.previews.insert(id.name.clone(), parent),
+                None => self.previews.remove(&id.name),
+            };
+        }
+
         // Routing tables hold the challenges of orders, the zones, the web ACLs, and whether a node is withdrawn.
         if [
             DocumentKind::IpSet,

@@ -11,7 +11,7 @@ use crate::state::document::DocumentKind;
 use crate::state::limits::{
     MAX_ACCESS_KEYS, MAX_CERTIFICATES, MAX_ENVIRONMENT_FILES, MAX_LOG_GROUPS, MAX_PARAMETERS,
     MAX_PREVIEWS, MAX_PROJECTS, MAX_ROLES, MAX_SCHEDULES, MAX_SEALED_BYTES, MAX_SECRETS,
-    MAX_UPLOAD_PARTS, MAX_UPLOADED_BYTES, MAX_VOLUMES, apparent_parent,
+    MAX_UPLOAD_PARTS, MAX_UPLOADED_BYTES, MAX_VOLUMES,
 };
 use crate::state::secret::Secret;
 
@@ -256,21 +256,14 @@ fn documents(state: &ClusterState, report: &mut Report) {
     }
 
     let projects = counts.remove(&DocumentKind::Project).unwrap_or(0);
-    let parsed = state
+    let mut clusters = state
         .documents_of(DocumentKind::Project)
-        .take_while(|_| projects * 100 >= MAX_PROJECTS * WARNING_PERCENT);
-    let parents = Vec::from_iter(parsed.map(|(key, text)| (prefix(key), apparent_parent(text))));
-    let mut clusters = parents
-        .iter()
-        .filter(|(_, parent)| parent.is_none())
-        .map(|(cluster, _)| *cluster);
+        .filter(|(key, _)| !state.previews.contains_key(*key))
+        .map(|(key, _)| prefix(key));
     report.count("projects", MAX_PROJECTS, projects, &mut clusters);
-    report.count(
-        "previews",
-        MAX_PREVIEWS,
-        projects,
-        &mut parents.iter().filter_map(|(_, parent)| *parent),
-    );
+
+    let mut parents = state.previews.values().map(String::as_str);
+    report.count("previews", MAX_PREVIEWS, projects, &mut parents);
 
     for (kind, count) in counts {
         let name = if kind == DocumentKind::LogStream {

@@ -2,7 +2,8 @@
 
 use super::ClusterState;
 use super::certificate::Certificate;
-use super::document::project;
+use super::document::{DocumentKind, project};
+use super::limits::preview_parent;
 use super::load_balancer::{Condition, Listener, LoadBalancer};
 use super::release::{Release, ReleaseId, Status};
 use super::secret::Secret;
@@ -360,6 +361,15 @@ fn flags<K, const N: usize>(flags: [(bool, K); N]) -> Vec<K> {
 }
 
 impl ClusterState {
+    /// Rebuilds the indexes that no table maintains. Call this once after loading a snapshot.
+    pub fn rebuild_indices(&mut self) {
+        self.rebuild_task_index();
+        self.previews = self
+            .documents_of(DocumentKind::Project)
+            .filter_map(|(name, text)| Some((name.to_owned(), preview_parent(text)?)))
+            .collect();
+    }
+
     pub(crate) fn settle_indexes(&mut self) {
         self.services.settle();
         self.task_definitions.settle();

@@ -46,14 +46,10 @@ struct ProjectKind {
     preview_of: Option<String>,
 }
 
-fn is_preview(document: &str) -> bool {
-    serde_json::from_str::<ProjectKind>(document).is_ok_and(|kind| kind.preview_of.is_some())
-}
-
-/// Finds a preview's project without parsing the document. It can be wrong about a damaged one, so it must not decide about a limit.
-pub(crate) fn apparent_parent(document: &str) -> Option<&str> {
-    let (_, rest) = document.split_once(r#""previewOf":"#)?;
-    Some(rest.strip_prefix('"')?.split_once('"')?.0)
+/// Returns the project that a document is a preview of. An unreadable document counts as a project.
+pub(crate) fn preview_parent(document: &str) -> Option<String> {
+    let kind: ProjectKind = serde_json::from_str(document).ok()?;
+    kind.preview_of
 }
 
 impl ClusterState {
@@ -77,11 +73,6 @@ impl ClusterState {
             .filter(|(is_on, _)| !is_on)
             .map(|(_, change)| Command::ChangeSetting(change))
             .collect()
-    }
-
-    /// Returns whether there are at least `count` documents of this kind. A small state answers without reading any.
-    fn has_documents(&self, kind: DocumentKind, count: usize) -> bool {
-        self.documents.len() >= count && self.documents_of(kind).take(count).count() == count
     }
 
     pub(crate) fn max_documents(&self, kind: DocumentKind) -> Option<usize> {
@@ -144,22 +135,13 @@ impl ClusterState {
     /// # Errors
     /// Names the limit.
     pub fn check_project_limit(&self, as_preview: bool) -> Result<(), Rejection> {
-        let (limit, noun) = if as_preview {
-            (MAX_PREVIEWS, "previews")
+        let (count, limit, noun) = if as_preview {
+            (self.previews.len(), MAX_PREVIEWS, "previews")
         } else {
-            (MAX_PROJECTS, "projects")
+            let all = self.documents_of(DocumentKind::Project).count();
+            (all - self.previews.len(), MAX_PROJECTS, "projects")
         };
-        let count = |is_preview: fn(&str) -> bool| {
-            let documents = self.documents_of(DocumentKind::Project);
-            documents
-                .filter(|(_, text)| is_preview(text) == as_preview)
-                .count()
-        };
-        // Parsing all documents is slow, so it is left until the limit is near.
-        if !self.has_documents(DocumentKind::Project, limit)
-            || count(|text| apparent_parent(text).is_some()) < limit / 10 * 9
-            || count(is_preview) < limit
-        {
+        if count < limit {
             return Ok(());
         }
         Err(Rejection::limit_exceeded(format!(
@@ -199,7 +181,7 @@ impl ClusterState {
 
     pub(crate) fn enforce_project_limit(&self, document: &str) -> Result<(), Rejection> {
         if self.settings.enforces_limits {
-            self.check_project_limit(is_preview(document))?;
+            self.check_project_limit(preview_parent(document).is_some())?;
         }
         Ok(())
     }
@@ -218,7 +200,8 @@ impl ClusterState {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::document::DocumentId;
+    use crate::state::document::{DocumentId, removal};
+    use crate::state::encoding::{decode_state, encode_state};
 
     const PROJECT: &str = r#"{"previewOf":null}"#;
     const PREVIEW: &str = r#"{"previewOf":"shop"}"#;
@@ -244,8 +227,32 @@ mod tests {
                 ..project::Project::default()
             };
             let text = serde_json::to_string(&record).unwrap();
-            assert_eq!(apparent_parent(&text), parent);
+            assert_eq!(preview_parent(&text).as_deref(), parent);
         }
+    }
+
+    #[test]
+    fn the_index_of_previews_follows_every_change_and_survives_a_snapshot() {
+        let mut state = ClusterState::default();
+        for (name, text) in [
+            ("kept", PREVIEW),
+            ("deleted", PREVIEW),
+            ("was-a-preview", PREVIEW),
+            ("was-a-preview", PROJECT),
+            ("was-a-project", PROJECT),
+            ("was-a-project", PREVIEW),
+            ("damaged", r#"{"previewOf":"shop""#),
+        ] {
+            put(&mut state, name, text).unwrap();
+        }
+        state
+            .apply(removal::<project::Project>(&state, "deleted"))
+            .unwrap();
+        assert!(state.previews.keys().eq(["kept", "was-a-project"]));
+
+        let mut loaded = decode_state(&encode_state(&state).unwrap()).unwrap();
+        loaded.rebuild_indices();
+        assert_eq!(loaded.previews, state.previews);
     }
 
     #[test]

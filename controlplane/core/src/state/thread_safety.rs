@@ -29,6 +29,6 @@ fn fields_are_send_and_sync(state: &ClusterState) -> impl Send + Sync {
         tasks container_instances load_balancers target_groups listeners load_balancer_nodes certificates
         sealing_key key_rotation join_tokens servers log_groups volumes removed_volumes secrets
         parameters environment_files access_keys roles alarms scaling_activities schedules
-        documents network registry trust restore settings storage authors releases declarations removals task_index
+        documents network registry trust restore settings storage authors releases declarations removals task_index previews
     )
 }

@@ -115,8 +115,7 @@ impl ClusterState {
         self.found(under(&self.task_index.by_token, key))
     }
 
-    /// Rebuilds the in-memory indexes. Call this once after loading a snapshot.
-    pub fn rebuild_indices(&mut self) {
+    pub(crate) fn rebuild_task_index(&mut self) {
         let all = || self.tasks.values().map(|task| &**task);
         let live = || all().filter(|task| !task.stopped());
         let draining = all().filter(|task| task.draining_until.is_some());

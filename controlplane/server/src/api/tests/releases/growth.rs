@@ -120,9 +120,9 @@ async fn add_sites(fixture: &Fixture, numbers: Range<usize>) {
     for number in numbers.clone() {
         fixture.submit(site(number, "app:1", 0)).await.unwrap();
 
-        // Six in ten sites become previews, which keeps both kinds out of the last tenth of their limits, where a new site parses all
-        // records. A release of a preview would request certificates.
-        if number % 2 == 1 || number % 10 == 4 {
+        // Half of the sites become previews, so that the projects almost reach their limit. A release of a preview would request
+        // certificates.
+        if number % 2 == 1 {
             let mark = |record: &mut Project| record.preview_of = Some("site-0".to_owned());
             document::update(api, &format!("default:site-{number}"), mark)
                 .await
