@@ -122,6 +122,7 @@ fn encode_all<T: Message + 'static>(messages: Messages<T>) -> Messages<Bytes> {
 }
 
 /// The path and the message types of a method.
+#[derive(Clone)]
 pub struct Method<Req, Resp> {
     /// `/PACKAGE.SERVICE/METHOD`
     pub path: &'static str,
@@ -136,6 +137,7 @@ impl<Req, Resp> Method<Req, Resp> {
 }
 
 /// A method with one request and one response.
+#[derive(Clone)]
 pub struct Unary<Req, Resp>(pub Method<Req, Resp>);
 
 impl<Req: Message + Default, Resp: Message + Default> Unary<Req, Resp> {

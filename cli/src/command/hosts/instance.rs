@@ -13,6 +13,7 @@ use roadstead_client::proto::ecs::{
     ListContainerInstancesRequest, ListContainerInstancesResponse, MoveContainerInstanceRequest,
     UpdateContainerInstancesStateRequest, ecs_rpc, placement_rpc,
 };
+use roadstead_client::proto::rpc::Unary;
 
 use super::cluster;
 use crate::command::lookup::short_id;
@@ -183,11 +184,12 @@ pub(crate) async fn arns(
     connection: &Connection,
     status: Option<String>,
 ) -> Result<Vec<String>, Error> {
-    chosen(connection, status, None).await
+    chosen(connection, ecs_rpc::ListContainerInstances, status, None).await
 }
 
 pub(crate) async fn chosen(
     connection: &Connection,
+    method: Unary<ListContainerInstancesRequest, ListContainerInstancesResponse>,
     status: Option<String>,
     filter: Option<String>,
 ) -> Result<Vec<String>, Error> {
@@ -199,9 +201,7 @@ pub(crate) async fn chosen(
             next_token,
             max_results: None,
         };
-        let page = connection
-            .call(ecs_rpc::ListContainerInstances, &request)
-            .await?;
+        let page = connection.call(method.clone(), &request).await?;
         Ok((page.container_instance_arns, page.next_token))
     })
     .await
@@ -212,7 +212,8 @@ async fn list(
     status: Option<String>,
     filter: Option<String>,
 ) -> Result<(), Error> {
-    let container_instance_arns = chosen(connection, status, filter).await?;
+    let container_instance_arns =
+        chosen(connection, ecs_rpc::ListContainerInstances, status, filter).await?;
     if connection.format == Format::Json {
         let all = ListContainerInstancesResponse {
             container_instance_arns,

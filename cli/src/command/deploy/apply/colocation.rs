@@ -5,11 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use roadstead_base::connection::{Connection, every_page};
+use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::proto::console::projects_rpc;
 use roadstead_client::proto::ecs::{
-    ContainerInstance, ListContainerInstancesRequest, RegisterTaskDefinitionRequest as Definition,
+    ContainerInstance, RegisterTaskDefinitionRequest as Definition,
 };
 use roadstead_compose::placement::constraint;
 use roadstead_compose::project::Project;
@@ -34,20 +34,7 @@ pub(super) async fn hosts_with_status(
     status: Option<String>,
     filter: Option<String>,
 ) -> Result<Vec<ContainerInstance>, Error> {
-    let arns = every_page(async |next_token| {
-        let request = ListContainerInstancesRequest {
-            cluster: connection.cluster.clone(),
-            status: status.clone(),
-            filter: filter.clone(),
-            next_token,
-            max_results: None,
-        };
-        let page = connection
-            .call(projects_rpc::ListUsableHosts, &request)
-            .await?;
-        Ok((page.container_instance_arns, page.next_token))
-    })
-    .await?;
+    let arns = instance::chosen(connection, projects_rpc::ListUsableHosts, status, filter).await?;
     instance::describe_all(connection, &arns).await
 }
 
