@@ -72,7 +72,10 @@ def preview():
     ctl("up --preview pr-2")
     Path("compose.yaml").write_text(original)
     assert get("pr-2.open.shop.example/") == "401"
-    ctl("down --preview pr-2 --yes")
+
+    step("deleting the project names the previews that stay, with a command that deletes them")
+    contains(ctl("down --dry-run"), "`ctl down --project shop-pr-2` deletes it")
+    contains(ctl("down --project shop-pr-2 --yes"), "project shop-pr-2 is down")
 
 
 def login_and_limit():

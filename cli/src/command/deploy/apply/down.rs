@@ -64,6 +64,14 @@ pub(in crate::command) async fn run(connection: &Connection, down: Down) -> Resu
         );
     }
     let planned = call(true, false).await?;
+    for other in record::unless_denied(record::list(connection).await)?.projects {
+        if [other.preview_of(), other.environment_of()].contains(&name.as_str()) {
+            eprintln!(
+                "note: {0} is not deleted with this project; `ctl down --project {0}` deletes it",
+                terminal::line(other.name())
+            );
+        }
+    }
     if down.dry_run {
         return connection.show(&planned, |planned| {
             format!(
