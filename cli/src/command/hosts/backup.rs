@@ -60,6 +60,7 @@ pub(crate) enum Command {
     ///
     /// Reads the whole file, and needs no control plane.
     #[command(after_help = "Examples:\n  ctl backup verify monday.backup --key-file backup.key")]
+    #[command(mut_arg("recipient", |arg| arg.hide(true)))]
     #[cfg(feature = "roles")]
     Verify {
         /// Backup file to verify.

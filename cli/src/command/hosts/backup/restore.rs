@@ -31,6 +31,7 @@ Examples:
   ctl restore monday.backup --volumes --only default/data
   ctl restore monday.backup --volumes --only default/data --as staging/data
   ctl restore monday.backup --images --only shop/web:1")]
+#[command(mut_arg("recipient", |arg| arg.hide(true)))]
 pub(crate) struct Restore {
     /// Backup file to restore.
     #[arg(required_unless_present = "finish")]
