@@ -241,7 +241,7 @@ pub(crate) fn event_line(event: &ServiceEvent, verbose: bool) -> Option<String> 
     }
     if message.contains("unable to consistently start tasks") {
         return Some(format!(
-            "{}; it keeps trying, and Ctrl-C stops waiting",
+            "{}; Ctrl-C stops waiting",
             wording::event(message).trim_end_matches('.')
         ));
     }
