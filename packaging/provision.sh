@@ -396,6 +396,12 @@ make_directories() {
         install -d --mode 0700 --owner "$user" --group "$user" "$data/$role"
         changed "created $data/$role, accessible only to $user"
     }
+
+    # `ctl restore` creates the directory as root.
+    if [ "$user" != root ] && [ "$(stat --dereference --format %u "$data/$role")" = 0 ]; then
+        chown --recursive "$user:$user" "$data/$role/"
+        changed "gave $data/$role to $user"
+    fi
 }
 
 # Prints the digest of the binary that `ctl upgrade` has given a role, if any.
