@@ -9,10 +9,10 @@ start_load s1 s3
 # A rollout can be quicker than the upgrade, so it repeats until the upgrade has ended.
 touch "$run/upgrading"
 {
-    ctl service update web --image sample:v2 --maximum-percent 134
+    ctl service update web --image sample:v2 --maximum-percent 134 --wait-for-old-tasks
     says '"failedTasks": 0' ctl service describe web --output json
     while [ -e "$run/upgrading" ]; do
-        ctl service update web --force-new-deployment
+        ctl service update web --force-new-deployment --wait-for-old-tasks
         says '"failedTasks": 0' ctl service describe web --output json
     done
 } &

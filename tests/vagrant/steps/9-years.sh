@@ -4,7 +4,7 @@ doctor_says() { { ctl doctor || true; } | grep -q -- "$1"; }
 all_are_well() { doctor_says '^roles *ok' && doctor_says '^versions *ok' && is_steady web; }
 # What Vagrant has uploaded is gone with a reboot.
 readonly provision=/opt/provision.sh
-for host in "${hosts[@]}"; do tar -C "$repository/vagrant" -c provision.sh units | on "$host" tar -C /opt -x; done
+for host in "${hosts[@]}"; do tar -C "$repository/packaging" -c provision.sh units | on "$host" tar -C /opt -x; done
 
 say "The doctor finds a clock that has jumped an hour, which costs no request"
 await 300 "all roles" all_are_well
@@ -81,7 +81,7 @@ ctl backup verify /tmp/backup --key-file /tmp/key
 ctl restore /tmp/backup --key-file /tmp/key --address "${address[s2]}"
 on s2 $provision server
 await 300 "the restored control plane" all_are_well
-ctl service update web --force-new-deployment
+ctl service update web --force-new-deployment --wait-for-old-tasks
 end_load
 
 say "All roles are off for more than a year, and come back by one command"
