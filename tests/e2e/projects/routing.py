@@ -74,8 +74,8 @@ def preview():
     assert get("pr-2.open.shop.example/") == "401"
 
     step("deleting the project names the previews that stay, with a command that deletes them")
-    contains(ctl("down --dry-run"), "`ctl down --project shop-pr-2` deletes it")
-    contains(ctl("down --project shop-pr-2 --yes"), "project shop-pr-2 is down")
+    contains(ctl("down --dry-run"), "`ctl down --project shop-pr-2 --cluster default` deletes it")
+    contains(ctl("down --project shop-pr-2 --cluster default --yes"), "project shop-pr-2 is down")
 
 
 def login_and_limit():

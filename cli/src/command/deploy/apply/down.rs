@@ -67,8 +67,9 @@ pub(in crate::command) async fn run(connection: &Connection, down: Down) -> Resu
     for other in record::unless_denied(record::list(connection).await)?.projects {
         if [other.preview_of(), other.environment_of()].contains(&name.as_str()) {
             eprintln!(
-                "note: {0} is not deleted with this project; `ctl down --project {0}` deletes it",
-                terminal::line(other.name())
+                "note: {0} is not deleted with this project; `ctl down --project {0} --cluster {1}` deletes it",
+                terminal::line(other.name()),
+                connection.cluster.as_deref().unwrap_or("default")
             );
         }
     }
