@@ -118,6 +118,7 @@ of_tasks() {
 }
 
 # Ten requests a second through the load balancers of these machines, until end_load.
+# With more connections, each would be idle for over 5 s, and a handover could close one just as a request is sent on it.
 load_pids=()
 start_load() {
     local host
@@ -126,24 +127,24 @@ start_load() {
     exec 7<>"$run/until"
     load_pids=()
     for host in "$@"; do
-        "$binaries/load" --url "http://${address[$host]}/" --rate $((10 / $#)) --timeout 60 --until-stdin-closes --output json \
-            <"$run/until" 7>&- >"$run/load-$host.json" &
+        "$binaries/load" --url "http://${address[$host]}/" --rate $((10 / $#)) --connections 8 --timeout 60 --until-stdin-closes \
+            --output json <"$run/until" 7>&- >"$run/load-$host.json" &
         load_pids+=($!)
     done
 }
 # end_load [COUNT]: that many may be lost.
 end_load() {
-    local allowed=${1:-0} process failed
+    local allowed=${1:-0} process lost
     exec 7>&-
     for process in "${load_pids[@]}"; do wait "$process" || true; done
     for host in "$run"/load-*.json; do
         grep -E '"(requests|failed|v1|v2|p50|p99)":' "$host" | tr -d ' \n'
         echo
     done
-    failed=$(awk '/"failed":/ { clients++; failed += $2 } END { print (clients == '${#load_pids[@]}') ? failed : "all" }' "$run"/load-*.json)
-    if [ "$failed" = all ] || [ "$failed" -gt "$allowed" ]; then
+    lost=$(awk '/"failed":/ { clients++; failed += $2 } END { print (clients == '${#load_pids[@]}') ? failed : "all" }' "$run"/load-*.json)
+    if [ "$lost" = all ] || [ "$lost" -gt "$allowed" ]; then
         cat "$run"/load-*.json
-        fail "lost requests: $failed"
+        fail "lost requests: $lost"
     fi
     rm "$run"/load-*.json
 }
