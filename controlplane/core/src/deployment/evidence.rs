@@ -17,6 +17,8 @@ use crate::{ClusterState, Timestamp};
 pub(super) const SETTLING_TIME: Duration = Duration::from_secs(2);
 /// Load balancers watch only healthy targets, so this many earlier checks stand for the fact that the site has worked.
 const PASSED_CHECKS: Rate = Rate { count: 0, of: 20 };
+/// Limits how often a large service's tasks are counted for its progress. At 5,000 tasks, a stall is noticed up to 10 s later.
+const TASKS_COUNTED_PER_SECOND: u32 = 500;
 
 #[derive(Debug, Clone, Default)]
 pub struct Evidence {
@@ -30,6 +32,7 @@ pub struct Evidence {
     /// A health check that works is no evidence, and would hide the errors of real requests.
     counts_checks: bool,
     mark: Option<Mark>,
+    next_count: Duration,
 }
 
 /// The responses of one deployment that serves a route.
@@ -114,6 +117,12 @@ impl Evidence {
         now: Timestamp,
         elapsed: Duration,
     ) {
+        if elapsed < self.next_count {
+            return;
+        }
+        let pause = service.spec.desired_count / TASKS_COUNTED_PER_SECOND;
+        self.next_count = elapsed + Duration::from_secs(pause.into());
+
         let (own, older): (Vec<_>, Vec<_>) = state
             .live_tasks_of(&service.id)
             .partition(|task| service.is_primary(task));

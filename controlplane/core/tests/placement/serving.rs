@@ -1,5 +1,7 @@
 //! How tasks start and stop serving: ports, old addresses, and crashes after a task was ready.
 
+use std::time::Duration;
+
 use roadstead_core::deployment::evidence::Evidence;
 use roadstead_core::deployment::waits::{self, Wait};
 use roadstead_core::fitness::ports;
@@ -125,6 +127,22 @@ fn a_grace_period_is_progress_until_it_has_passed() {
             waits::current(&fleet.state, web(&fleet), &Evidence::default(), fleet.now),
             expected
         );
+    }
+}
+
+#[test]
+fn the_progress_of_a_large_service_is_counted_less_often() {
+    for (tasks, expected) in [(2, [0, 1, 9, 10, 11]), (5_000, [0, 0, 0, 10, 10])] {
+        let mut fleet = Fleet::of_two();
+        fleet.create("web", tasks, |_| {});
+
+        let mut evidence = Evidence::default();
+        let stalls = [0, 1, 9, 10, 11].map(|second| {
+            let elapsed = Duration::from_secs(second);
+            evidence.observe_progress(&fleet.state, web(&fleet), fleet.now, elapsed);
+            evidence.stalled_for.as_secs()
+        });
+        assert_eq!(stalls, expected);
     }
 }
 

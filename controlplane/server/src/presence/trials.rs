@@ -150,16 +150,18 @@ impl Presence {
             if !service.is_changing_version() {
                 continue;
             }
+
+            // These steps read all of the service's tasks. They must not hold the lock, which every heartbeat needs.
             let deployment = service.primary();
+            let mut evidence = self.evidence(deployment);
+            let traffic = |id, is_http| self.inner.lock().traffic(id, is_http);
+            evidence.observe_site(state, service, &traffic, now);
+            let elapsed = self.inner.lock().clock.now();
+            evidence.observe_progress(state, service, now, elapsed);
+
+            // Reports may have added to the trial meanwhile.
             let inner = &mut *self.inner.lock();
-            let mut evidence = inner.evidence(deployment);
-            evidence.observe_site(
-                state,
-                service,
-                &|id, is_http| inner.traffic(id, is_http),
-                now,
-            );
-            evidence.observe_progress(state, service, now, inner.clock.now());
+            evidence.trial = inner.evidence(deployment).trial;
             inner.trials.entry(&deployment.id.to_string(), now).evidence = evidence;
         }
     }
