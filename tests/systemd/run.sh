@@ -322,7 +322,10 @@ token server | provision s2 --binary /files/ctl --join "$(address s1)" --token s
 await 60 "s2 as a voter" has_voters 2
 token server >"$work/files/token"
 chmod 0600 "$work/files/token"
-provision s3 --binary /files/ctl --join "$(address s1):7443" --token server=/files/token --address "$(address s3):7443" \
+# The directory belongs to root, as after `ctl restore`. The server's user must write to it before its unit starts.
+on s3 install -d --mode 0700 /var/lib/roadstead/server
+says "gave /var/lib/roadstead/server to roadstead-server" \
+    provision s3 --binary /files/ctl --join "$(address s1):7443" --token server=/files/token --address "$(address s3):7443" \
     --servers "$servers" server agent lb
 await 60 "s3 as a voter" has_voters 3
 on s1 ctl status
