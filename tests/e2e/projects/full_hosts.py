@@ -48,6 +48,14 @@ with requests(get) as statuses:
     ctl("up")
     eventually(lambda: len(serving("shop-pr-1-web", HOSTS[:3])) == 3)
 
+    # A release that keeps the room names the preview that lost it.
+    edit("compose.yaml", "replicas: 3", "replicas: 4")
+    contains(ctl("up"), "shop-pr-1-web of the preview shop-pr-1 was stopped to make room")
+    edit("compose.yaml", "replicas: 4", "replicas: 3")
+    assert "make room" not in ctl("up")
+    eventually(lambda: len(serving("shop-pr-1-web", HOSTS[:3])) == 3)
+    eventually(lambda: len(serving("shop-web", HOSTS[:3])) == 3)
+
     # A release that fits nowhere names the choices, and neither it nor its rollback touches a task.
     before = serving("shop-web", HOSTS[:3])
     edit("compose.yaml", "x-roadstead: {release: sleep 0}", "")

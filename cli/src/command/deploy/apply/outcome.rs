@@ -34,8 +34,12 @@ pub(super) async fn report_displaced(
     connection: &Connection,
     release: &Release,
 ) -> Result<(), Error> {
-    let projects = record::list(connection).await?.projects;
-    for preview in projects.iter().filter(|other| other.preview_of.is_some()) {
+    let list = record::list(connection).await?;
+    // Each candidate costs a round trip, and a cluster can have thousands of previews.
+    let candidates = list.projects.iter().zip(&list.summaries);
+    for (preview, _) in candidates.filter(|(project, summary)| {
+        project.preview_of.is_some() && ["down", "degraded"].contains(&summary.health())
+    }) {
         for workload in record::get(connection, preview.name()).await?.workloads {
             if workload.running_count() >= workload.desired_count() {
                 continue;
