@@ -332,7 +332,7 @@ for_mode() {
             need_command docker-registry docker-registry "the registry of the deployment to compare with"
             need_command ctr containerd "pulls and starts its containers"
             need_library pip pip "downloads the image's Python packages"
-            [ "${BUILDER-}" != docker ] || need_docker_root
+            need_docker_root
             need_cdk
             need_program weed seaweedfs=4.18 "stores the PostgreSQL recipe's backups"
             need_browser

@@ -3,8 +3,8 @@
 #
 #   tests/bench/run.sh DIRECTORY [PART...]     DIRECTORY has the optimised ctl, bench, load and sample-service
 #
-# A PART is `deploy`, `lb`, `links`, `stacks`, or a value of `bench --only`. BASELINE names the optimised ctl of an earlier version to
-# compare with. `deploy` needs only ctl, and deploy/settings.py lists its variables.
+# A PART is `deploy`, `variants`, `lb`, `links`, `stacks`, or a value of `bench --only`. BASELINE names the optimised ctl of an earlier
+# version to compare with. `deploy` and `variants` need only ctl, and deploy/settings.py lists their variables.
 set -euo pipefail
 
 [ $# -ge 1 ] || { echo "usage: $0 DIRECTORY [PART...]" >&2; exit 2; }
@@ -12,14 +12,21 @@ set -euo pipefail
 binaries=$(realpath "$1")
 here=$(dirname "$0")
 shift
-[ $# -gt 0 ] || set -- deploy failovers losses commits placements network memory aged lb links logs volumes postgres stacks
+[ $# -gt 0 ] || set -- deploy variants failovers losses commits placements network memory aged lb links logs volumes postgres stacks
 
 export ROADSTEAD_CTL=$binaries/ctl VOLUME_SCALES=${VOLUME_SCALES:-33} VOLUME_ROUNDS=3 POSTGRES_ROUNDS=5
 
+deploy() { env "$@" PYTHONPATH="$here" "$here/../tools/isolate.sh" python3 -B -m deploy; }
+
 measure() {
     case $1 in
-        deploy) PYTHONPATH=$here "$here/../tools/isolate.sh" python3 -B -m deploy ;;
-        lb) BASELINE="" ROUNDS=5 SECONDS_EACH=2 "$here/lb.sh" "$binaries" h1-64 h1-100k https handshakes http2 ;;
+        deploy) deploy ;;
+        variants)
+            deploy ROWS="dependency line" IMAGE=node &&
+                deploy ROWS="dependency line" BUILDER=docker &&
+                deploy ROWS="dependency line" BUILDER=docker STORE=classic
+            ;;
+        lb) BASELINE="" ROUNDS=5 SECONDS_EACH=2 "$here/lb.sh" "$binaries" h1-64 h1-512 h1-100k https handshakes http2 idle ;;
         links) RATE=10gbit "$here/network.sh" "$binaries" 3 ;;
         stacks) "$here/../tools/isolate.sh" "$here/stacks.sh" "$binaries" ;;
         *)

@@ -26,7 +26,7 @@ exit $code
 def mount_docker_root(folder: Path) -> None:
     """Lets Docker, which runs in a root of its own, see the benchmark's folder and the certificates that `ctl` installs."""
     if not DOCKER_ROOT.is_dir():
-        raise BenchmarkError("Debian 13's Docker is missing; run BUILDER=docker tests/setup.sh bench")
+        raise BenchmarkError("Debian 13's Docker is missing; run tests/setup.sh bench")
 
     configure(f"mount --bind {DOCKER_ROOT} {DOCKER_ROOT}", f"mount -t tmpfs tmpfs {DOCKER_ROOT}/run", f"mount -t tmpfs tmpfs {DOCKER_ROOT}/tmp")
     configure(*(f"mount --mkdir --rbind {path} {DOCKER_ROOT}{path}" for path in ("/proc", "/sys", "/dev", "/etc/docker", folder)))
