@@ -87,16 +87,12 @@ impl Client {
         answer.term.context("the control plane has no term")
     }
 
-    /// Returns how many load balancers are connected.
+    /// Returns the ids of the registered load balancers.
     ///
     /// # Errors
     /// Fails when the call does.
-    pub async fn load_balancer_nodes(&self) -> anyhow::Result<usize> {
-        Ok(self
-            .describe_control_plane()
-            .await?
-            .load_balancer_nodes
-            .len())
+    pub async fn load_balancer_nodes(&self) -> anyhow::Result<Vec<String>> {
+        Ok(self.describe_control_plane().await?.load_balancer_nodes)
     }
 
     async fn describe_control_plane(&self) -> anyhow::Result<DescribeControlPlaneResponse> {

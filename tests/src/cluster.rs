@@ -143,7 +143,7 @@ impl Cluster {
         self.add(Role::LoadBalancer, "lb", &arguments)?;
         let client = &self.client;
         eventually(START_DEADLINE, "the load balancer", async || {
-            let connected = client.load_balancer_nodes().await? > 0;
+            let connected = !client.load_balancer_nodes().await?.is_empty();
             Ok(connected.then_some(()))
         })
         .await

@@ -233,7 +233,9 @@ impl Hosts {
         let (token, endpoint) = self.invitation("load-balancer")?;
         self.hosts[host].join_as_load_balancer(&endpoint, &token, flags)?;
         eventually(START_DEADLINE, "the load balancer", async || {
-            Ok((client.load_balancer_nodes().await? > before).then_some(()))
+            // A count would not grow if the leader removes a lost load balancer in the meantime.
+            let nodes = client.load_balancer_nodes().await?;
+            Ok(nodes.iter().any(|id| !before.contains(id)).then_some(()))
         })
         .await
     }
