@@ -2,7 +2,7 @@
 # Counts the instructions that the load balancer spends on a request, and compares them with the number that is kept beside this script.
 # Other than times, they are the same on a busy machine.
 #
-#   tests/bench/instructions.sh DIRECTORY     DIRECTORY: where `make build` has put ctl, load and sample-service
+#   tests/bench/instructions.sh DIRECTORY     DIRECTORY is an absolute path, and has the optimised ctl, load and sample-service
 #
 # One keep-alive connection asks for a small answer, through HTTP/1.1 on both sides. With RULES=100 it also tells what a hundred rules that do
 # not match cost. Fails when a request costs 3 % more than the kept number. A change that is worth it, and one that makes a request cheaper, are

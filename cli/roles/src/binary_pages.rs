@@ -7,10 +7,10 @@ use std::fs;
 use std::time::Duration;
 
 use nix::libc;
+use nix::time::{ClockId, clock_gettime};
 use roadstead_base::error::Error;
 use roadstead_base::runtime;
 use roadstead_client::tick;
-use rustix::time::{ClockId, clock_gettime};
 
 const PERIOD: Duration = Duration::from_secs(5);
 /// A period with more CPU time than this is busy.
@@ -63,9 +63,10 @@ async fn release_when_idle() {
     }
 }
 
+/// Uses the C library, because rustix's own lookup of the vDSO crashes under Valgrind, which `make bench-lb` needs.
 fn cpu_time() -> Duration {
-    let time = clock_gettime(ClockId::ProcessCPUTime);
-    time.try_into().expect("CPU time is not negative")
+    let time = clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID);
+    time.expect("Linux has this clock").into()
 }
 
 /// Returns the number of resident pages that belong to files.
