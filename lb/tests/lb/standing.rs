@@ -91,6 +91,8 @@ async fn a_target_that_lets_requests_wait_one_after_the_other_gets_none_for_a_wh
 /// Returns a listener whose queue is full, so that the kernel drops further attempts to connect, as a lost host does.
 async fn unresponsive() -> (TcpListener, TcpStream) {
     let socket = TcpSocket::new_v4().unwrap();
+    // An earlier test may have left connections on the port in TIME_WAIT.
+    socket.set_reuseaddr(true).unwrap();
     socket.bind(free_address()).unwrap();
     let listener = socket.listen(0).unwrap();
     let queued = TcpStream::connect(listener.local_addr().unwrap()).await;
