@@ -50,7 +50,7 @@ with requests(get) as statuses:
 
     # A release that keeps the room names the preview that lost it.
     edit("compose.yaml", "replicas: 3", "replicas: 4")
-    contains(ctl("up"), "shop-pr-1-web of the preview shop-pr-1 was stopped to make room")
+    contains(ctl("up"), "shop-pr-1-web was stopped to make room")
     edit("compose.yaml", "replicas: 4", "replicas: 3")
     assert "make room" not in ctl("up")
     eventually(lambda: len(serving("shop-pr-1-web", HOSTS[:3])) == 3)

@@ -193,15 +193,10 @@ async fn list(connection: &Connection, mut filters: List) -> Result<(), Error> {
     })
 }
 
-/// Returns a service's tasks with a desired status, which is RUNNING by default.
-pub(crate) async fn of_service(
-    connection: &Connection,
-    service: &str,
-    desired_status: Option<&str>,
-) -> Result<Vec<Task>, Error> {
+/// Returns a service's tasks whose desired status is RUNNING.
+pub(crate) async fn of_service(connection: &Connection, service: &str) -> Result<Vec<Task>, Error> {
     let filters = List {
         service: Some(service.to_owned()),
-        desired_status: desired_status.map(str::to_owned),
         ..List::default()
     };
     describe_all(connection, &arns(connection, &filters).await?).await

@@ -52,7 +52,7 @@ pub(super) fn service_of_replica(name: &str) -> Option<&str> {
 
 /// Returns `None` if the service does not exist.
 async fn service_tasks(connection: &Connection, name: &str) -> Result<Option<Vec<Task>>, Error> {
-    match of_service(connection, name, None).await {
+    match of_service(connection, name).await {
         Err(Error::Rejected { exception, .. }) if exception == "ServiceNotFoundException" => {
             Ok(None)
         }

@@ -228,7 +228,7 @@ fn only_local(outcome: Result<(), Error>) -> Result<(), Error> {
 }
 
 /// Reads a release again, and outlasts an election or a restart of the servers.
-async fn fetch(connection: &Connection, known: &Release) -> Result<Release, Error> {
+pub(super) async fn fetch(connection: &Connection, known: &Release) -> Result<Release, Error> {
     let request = GetReleaseRequest {
         cluster: connection.cluster.clone(),
         project: known.project.clone(),

@@ -5,7 +5,7 @@ use roadstead_base::error::Error;
 use roadstead_base::output::terminal;
 use roadstead_client::proto::console::{Release, ReleaseFailure, ReleaseService};
 
-use super::{record, submit, view};
+use super::{submit, view};
 use crate::command::deploy::service::safety;
 use crate::command::deploy::task;
 use crate::stream::task_log;
@@ -27,37 +27,6 @@ pub(super) fn continues(release: &Release) -> String {
         _ => "`ctl releases` shows it, and `ctl rollback` undoes it",
     };
     format!("{} continues in the cluster; {next}", title(release))
-}
-
-/// Names the previews that have lost tasks to a higher priority since the release began.
-pub(super) async fn report_displaced(
-    connection: &Connection,
-    release: &Release,
-) -> Result<(), Error> {
-    let list = record::list(connection).await?;
-    // Each candidate costs a round trip, and a cluster can have thousands of previews.
-    let candidates = list.projects.iter().zip(&list.summaries);
-    for (preview, _) in candidates.filter(|(project, summary)| {
-        project.preview_of.is_some() && ["down", "degraded"].contains(&summary.health())
-    }) {
-        for workload in record::get(connection, preview.name()).await?.workloads {
-            if workload.running_count() >= workload.desired_count() {
-                continue;
-            }
-            // ECS has no other stop code for a displaced task.
-            let stopped = task::of_service(connection, workload.name(), Some("STOPPED")).await?;
-            if stopped.iter().any(|task| {
-                task.stop_code() == "SpotInterruption" && task.stopping_at >= release.created_at
-            }) {
-                eprintln!(
-                    "note: {} of the preview {} was stopped to make room; it starts again when a host has room",
-                    workload.name(),
-                    preview.name()
-                );
-            }
-        }
-    }
-    Ok(())
 }
 
 pub(super) async fn judge(connection: &Connection, release: &Release) -> Result<(), Error> {

@@ -13,7 +13,9 @@ use super::build::{self, Builder};
 use super::prepare::{self, Settings};
 use super::rollback::{self, Rollback};
 use super::target::{Selection, preview_label};
-use super::{Files, Flags, Source, apply_in, check, inspect, outcome, record, site, subset};
+use super::{
+    Files, Flags, Source, apply_in, check, follow, inspect, outcome, record, site, subset,
+};
 use crate::command::route::certificate::order;
 
 const MAX_LIFETIME: Duration = Duration::from_hours(366 * 24);
@@ -236,9 +238,12 @@ pub(super) async fn conclude(
     }
     if let Some(release) = release.filter(|_| project.record.project.preview_of.is_none()) {
         // The release has not failed if this note is unavailable.
-        Box::pin(outcome::report_displaced(connection, release))
-            .await
-            .ok();
+        let current = follow::fetch(connection, release).await.unwrap_or_default();
+        for service in current.displaced {
+            eprintln!(
+                "note: {service} was stopped to make room; it starts again when a host has room"
+            );
+        }
     }
     let status = record::get(connection, project.record.project.name()).await?;
     let main = plan.site.as_ref().and_then(site::url);

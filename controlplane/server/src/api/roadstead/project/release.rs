@@ -17,7 +17,7 @@ pub(in crate::api) mod submit;
 mod survey;
 mod variable_changes;
 
-use roadstead_core::state::release::ReleaseId;
+use roadstead_core::state::release::{ReleaseId, Status};
 use roadstead_core::{Exception, Rejection};
 use roadstead_proto::console as wire;
 
@@ -58,10 +58,13 @@ async fn get(api: &Api, request: wire::GetReleaseRequest) -> Result<wire::Releas
             "The release does not exist. Its project may have been deleted.",
         )
     };
-    Ok(describe::with_current_services(
-        &state,
-        release.ok_or_else(missing)?,
-    ))
+    let release = release.ok_or_else(missing)?;
+    let mut described = describe::with_current_services(&state, release);
+    if release.status == Status::Succeeded && require(api, "ecs:ListServices", &id.cluster).is_ok()
+    {
+        described.displaced = describe::displaced(&state, release);
+    }
+    Ok(described)
 }
 
 async fn list(

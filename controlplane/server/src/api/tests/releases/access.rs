@@ -1,13 +1,16 @@
 //! A release has exactly the permissions of its submitter, and stores no secret in plain text.
 
 use prost::Message as _;
+use roadstead_core::Command;
 use roadstead_core::state::encoding;
-use roadstead_proto::console::{GetReleaseRequest, releases_rpc};
+use roadstead_core::state::task::StopCode;
+use roadstead_proto::console::{GetReleaseRequest, Release, releases_rpc};
 use serde_json::json;
 
 use super::fixture::{File, Fixture};
 use super::project_problems;
 use crate::api::tests::permissions::user;
+use crate::clock;
 
 /// A policy for the `ctl apply` of version 0.2.0, which had no projects.
 const APPLY: [&str; 1] = ["ecs:*"];
@@ -82,6 +85,53 @@ async fn a_user_without_write_access_to_the_project_can_apply_but_not_interrupt_
         );
     }
     assert_eq!(fixture.get(&running).await.status(), "RUNNING");
+}
+
+#[tokio::test]
+async fn a_release_names_displaced_services_only_to_a_user_who_can_list_them() {
+    let fixture = Fixture::with(File::new("batch=app:1 web=app:1")).await;
+    let api = &fixture.server.api;
+    let state = api.newest();
+    let mut tasks = state.tasks.values();
+    let task = tasks.find(|task| task.group == "service:batch").unwrap();
+    let id = task.id.clone();
+    let stop = Command::StopTasks {
+        tasks: vec![id.clone()],
+        code: StopCode::Displaced,
+        reason: "no room".to_owned(),
+        at: clock::now(),
+    };
+    api.write(stop).await.unwrap();
+
+    // The host reports the stop, and does not start the replacement.
+    let state = api.newest();
+    let stopped = fixture.report(&state, &state.tasks[&id]).unwrap();
+    api.write(stopped).await.unwrap();
+
+    let request = GetReleaseRequest {
+        cluster: None,
+        project: Some("shop".to_owned()),
+        number: Some(1),
+    };
+    for (name, action, expected) in [
+        ("lister", "ecs:ListServices", &["batch"][..]),
+        ("other", "ecs:ListTasks", &[]),
+    ] {
+        let reader = user(
+            &fixture.server,
+            name,
+            &["roadstead:GetProject", action],
+            &[],
+        )
+        .await;
+        let path = releases_rpc::GetRelease.0.path;
+        let response = fixture
+            .server
+            .grpc_as(&reader, path, request.encode_to_vec())
+            .await;
+        let release = Release::decode(response.unwrap().as_slice()).unwrap();
+        assert_eq!(release.displaced, expected, "{name}");
+    }
 }
 
 #[tokio::test]

@@ -2,16 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use roadstead_core::ClusterState;
 use roadstead_core::deployment::evidence::Evidence;
 use roadstead_core::id::TaskDefinitionId;
 use roadstead_core::release::goal::Succession;
 use roadstead_core::release::{self, Next};
 use roadstead_core::state::document::project;
+use roadstead_core::state::keys::ServiceKey;
 use roadstead_core::state::release::configuration::{Source, VariableChange};
 use roadstead_core::state::release::{Cause, Difference, Failure, Kind, Release, Status, Step};
 use roadstead_core::state::service::ServiceStatus;
-use roadstead_core::state::task::LastStatus;
+use roadstead_core::state::task::{LastStatus, StopCode};
+use roadstead_core::{ClusterState, health};
 use roadstead_project::arn::last_part;
 use roadstead_project::{Action, Change, Current};
 use roadstead_proto::console as wire;
@@ -96,6 +97,7 @@ pub(super) fn release(state: &ClusterState, release: &Release) -> wire::Release 
             None
         },
         current: Vec::new(),
+        displaced: Vec::new(),
         crash_loop: release.crash_loop.as_deref().map(failure),
         source: release.source.as_deref().and_then(source),
         variables: release.variables.iter().map(variable).collect(),
@@ -163,6 +165,24 @@ pub(super) fn with_current_services(state: &ClusterState, stored: &Release) -> w
         current,
         ..release(state, stored)
     }
+}
+
+/// Names the services that have been displaced since a release began, and still lack tasks.
+pub(super) fn displaced(state: &ClusterState, release: &Release) -> Vec<String> {
+    let mut names = Vec::new();
+    for service in state.services.find(ServiceKey::Unsettled) {
+        let was_displaced = state.stopped_tasks_of(&service.id).any(|task| {
+            task.stop_code == Some(StopCode::Displaced)
+                && task.stopping_at >= Some(release.created_at)
+        });
+        if was_displaced
+            && service.id.cluster == release.id.cluster
+            && health::running_tasks(state, service).0 < service.spec.desired_count as usize
+        {
+            names.push(service.id.service.to_string());
+        }
+    }
+    names
 }
 
 pub(super) fn images(state: &ClusterState, revision: &TaskDefinitionId) -> Vec<String> {
