@@ -78,12 +78,19 @@ impl Work {
             let before = Self::so_far();
             operation(attempt).await;
             let after = Self::so_far();
-            least.rows = least.rows.min(after.rows - before.rows);
-            least.allocations = least
-                .allocations
-                .min(after.allocations - before.allocations);
+            least = least.min(Self {
+                rows: after.rows - before.rows,
+                allocations: after.allocations - before.allocations,
+            });
         }
         least
+    }
+
+    fn min(self, other: Self) -> Self {
+        Self {
+            rows: self.rows.min(other.rows),
+            allocations: self.allocations.min(other.allocations),
+        }
     }
 
     /// The margins keep a few more rows from counting as growth.
@@ -274,7 +281,20 @@ async fn compare(test: &str, sites: usize) {
     add_sites(&fixture, 0..sites).await;
     let small = measure(&fixture, sites).await;
     add_sites(&fixture, sites..sites * 10).await;
-    let large = measure(&fixture, sites * 10).await;
+    let mut large = measure(&fixture, sites * 10).await;
+
+    // The counters cover the whole process, and one pass of a loop can overlap all attempts of a quick operation. That only adds work, so
+    // the least of later measurements still shows real growth. Each measurement releases a different project.
+    for later in 1..=2 {
+        let mut all = large.iter();
+        if all.all(|(name, (work, limit))| work.ratio_to(small[name].0) <= *limit) {
+            break;
+        }
+        let again = measure(&fixture, sites * 10 - 2 * later).await;
+        for (name, (work, _)) in &mut large {
+            *work = work.min(again[name].0);
+        }
+    }
 
     let mut too_much = Vec::new();
     for (name, (work, limit)) in large {
