@@ -5,7 +5,8 @@ from suite.application import Application, Client, Program
 
 producer = Program("python3 -B producer.py", image="celery:5")
 clients = [
-    Client(producer, "short-job", interval=1, timeout=60),
+    # A worker can take one more job in the second after SIGTERM. It returns that job to the queue only after its long jobs have finished.
+    Client(producer, "short-job", interval=1, timeout=120),
     Client(producer, "long-job", interval=10, timeout=120, slow=True),
 ]
 
